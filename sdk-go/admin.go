@@ -37,7 +37,7 @@ type Status struct {
 	Uptime           time.Duration
 	Healthy          bool          // a leader exists and can reach a quorum
 	Redacted         bool          // the caller lacks the monitor action, so most fields are empty (HF-15.8)
-	GraceRemaining   time.Duration // until grants resume after a recovery; otherwise 0
+	GraceRemaining   time.Duration // until the grace period ends and grants resume; otherwise 0
 }
 
 // Deadlock is a wait cycle that the server has resolved.

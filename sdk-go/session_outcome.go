@@ -221,7 +221,7 @@ func (o *op) describeBlockers(e *Error) {
 	case BlockerFreeze:
 		e.Message = fmt.Sprintf("%s is frozen: %s", b.Name, b.Reason)
 	case BlockerGracePeriod:
-		e.Message = fmt.Sprintf("%s is blocked by the grace period after a recovery", b.Name)
+		e.Message = fmt.Sprintf("%s is blocked by the cluster's grace period", b.Name)
 	case BlockerDeclaration:
 		e.Message = fmt.Sprintf("%s is deferred to avoid a deadlock with session %d", o.label, b.SessionID)
 	case BlockerWaiter:

@@ -131,7 +131,7 @@ const (
 	BlockerWaiter    BlockerKind = "waiter"    // is ahead in the queue
 
 	BlockerFreeze      BlockerKind = "freeze"       // an operator has frozen a prefix of the name
-	BlockerGracePeriod BlockerKind = "grace_period" // the cluster makes no grants shortly after a recovery
+	BlockerGracePeriod BlockerKind = "grace_period" // the cluster makes no grants while it is new, or shortly after a loss of data
 	BlockerDeclaration BlockerKind = "declaration"  // a grant could lead to a deadlock with this declared job
 )
 

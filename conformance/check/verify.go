@@ -223,7 +223,7 @@ func (v *verifier) checkExecutionCounts() error {
 // isInternalCommand reports whether key describes a command that nodes propose on their own.
 func isInternalCommand(key string) bool {
 	return strings.HasPrefix(key, "{Kind:Bootstrap ") || strings.HasPrefix(key, "{Kind:SetSemantics ") ||
-		strings.HasPrefix(key, "{Kind:SetCapacity ")
+		strings.HasPrefix(key, "{Kind:SetCapacity ") || strings.HasPrefix(key, "{Kind:BeginTerm ")
 }
 
 // timelineEvent is the call or return of an operation with a known log position.

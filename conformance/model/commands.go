@@ -124,10 +124,13 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 		t.MemoryFull = c.Full
 		return nil, done, nil
 	case "SetSemantics":
-		if c.Number != 1 {
+		if c.Number < t.Version || c.Number > 2 {
 			return nil, rejected("INVALID_VERSION"), nil
 		}
+		t.Version = c.Number
 		return nil, done, nil
+	case "BeginTerm", "EndGrace":
+		return nil, t.termCommand(c), nil
 	case "Recover":
 		return nil, t.recoverCluster(c), nil
 	case "SetPolicy", "CreateToken", "RevokeToken":
@@ -160,6 +163,9 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 	case c.Kind != "RevokeSession" && slices.ContainsFunc(t.Sessions, foreign):
 		return nil, rejected("PERMISSION_DENIED"), nil
 	case s == nil:
+		if c.Kind != "RevokeSession" {
+			t.examineUnknown(c.Session)
+		}
 		return nil, rejected("SESSION_NOT_FOUND"), nil
 	case s.ID == 0:
 		return nil, Result{Outcome: "CANCELLED", First: s.Floor}, nil

@@ -26,6 +26,7 @@ func (t *Table) recoverCluster(c Command) Result {
 	}
 	t.Epoch, t.SessionKey, t.Counter = c.Number, c.SessionKey, max(base, t.Counter)+int64(c.TokenOffset)
 	t.Sharding.Reconciled = false
+	t.Term, t.GraceCause = Term{}, ""
 	return Result{Outcome: "DONE"}
 }
 
@@ -64,7 +65,7 @@ func (t *Table) endGrace() {
 	if t.GraceEnd == 0 || t.T < t.GraceEnd {
 		return
 	}
-	t.GraceEnd = 0
+	t.GraceEnd, t.GraceCause = 0, ""
 	for _, r := range t.Queue {
 		t.review(r)
 	}

@@ -105,6 +105,9 @@ type (
 		Epoch       uint32
 		GraceEnd    Millis // 0 unless a grace period is running (HF-23.3)
 		LastSession uint64
+		Version     uint32 // the active semantics version
+		Term        Term
+		GraceCause  string // empty for a recovery
 		SessionKey  uint64
 		Limits      Limits
 		MemoryFull  bool
@@ -125,7 +128,8 @@ type (
 		backlog     []workItem
 		endedGrants map[int64]Result // end reasons by grant ID
 		at          Index
-		budget      int // units of work left in the current batch
+		version     uint32 // of the current batch
+		budget      int    // units of work left in the current batch
 		lastEndSeq  uint64
 		changed     bool   // the current command may have unblocked waiters
 		hasBacklog  bool   // the previous batch left unfinished work
@@ -136,12 +140,13 @@ type (
 
 // New returns an empty table.
 func New(tuning Tuning) *Table {
-	return &Table{tuning: tuning, endedGrants: map[int64]Result{}, Placements: map[string]Placement{}, Limits: Limits{100_000, 100_000, 100_000}}
+	return &Table{Version: 1, tuning: tuning, endedGrants: map[int64]Result{}, Placements: map[string]Placement{}, Limits: Limits{100_000, 100_000, 100_000}}
 }
 
 // Apply applies a batch in the order defined by HF-2.8 and returns its results and events.
 func (t *Table) Apply(b Batch) (effects Effects) {
 	t.T, t.at, t.budget, t.events = max(t.T, b.Stamp), Index{Entry: b.Index}, t.tuning.Work, nil
+	t.beginTerms(b)
 	for _, c := range b.Commands {
 		if s := t.sessionFor(c); s != nil && s.Ended == "" && s.Principal == c.Principal && c.Kind != "RevokeSession" {
 			s.Deadline = max(s.Deadline, t.T+s.TTL)

@@ -50,6 +50,7 @@ type (
 		Index    uint64
 		Stamp    Millis
 		Commands []Command
+		Version  uint32
 	}
 	Command struct { // Kind determines which fields are used
 		Kind, Principal, Namespace, Nonce, Owner, Metadata, Name, Reason string

@@ -270,6 +270,7 @@ def shard(api, name, address, role):
     """Run a sharded single-node cluster with the credentials of `api`."""
     token = api.directory / "admin.token"
     command = [ROOT / "bin/holdfast", "server", "--bootstrap", "--dir", api.directory / name]
+    command += ["--grace-period=0s"]
     command += ["--tls-dir", api.directory / "tls/n1", "--admin-token-file", token]
     command += ["--sharding-name", name, role, "--sharding-token-file", token]
     command += ["--sharding-ca-file", api.directory / "ca.pem", "--client-listen", address]
@@ -320,4 +321,5 @@ def change_members(api):
     api.call("AddMember", node | {"peerAddress": member["peerAddress"]})
     api.call("PromoteMember", node)
     api.call("RemoveMember", node)
+    api.call("EndGracePeriod")
     api.call("TransferLeadership")

@@ -295,7 +295,7 @@ export interface Status {
   readonly healthy: boolean;
   /** Whether the caller lacks the monitor action, so that most fields are empty (HF-15.8). */
   readonly redacted: boolean;
-  /** Time until grants resume after a recovery; otherwise 0. */
+  /** Time until the grace period ends and grants resume; otherwise 0. */
   readonly graceRemainingMs: number;
 }
 

@@ -30,7 +30,10 @@ var consensus = []row{
 	}},
 	{"Recovery", []panel{
 		graph("Epoch", "none", "Rises with each restore, recovery or promotion. All nodes must agree.", perNode(`holdfast_epoch{$nodes}`)),
-		graph("Grace period", "s", "Time until grants resume after a recovery.", perNode(`holdfast_recovery_grace_seconds{$nodes}`)),
+		graph("Grace period", "s", "Time until grants resume in a new cluster, or after a loss of data.", perNode(`holdfast_recovery_grace_seconds{$nodes}`)),
+		graph("Clock skew", "s", "Largest difference between a node's clock and another member's.",
+			query{"skew", `max(abs(holdfast_peer_clock_offset_seconds{$nodes}))`}),
+		graph("Tokens ahead of the clock", "s", "Above 0, fencing tokens could fall after a loss of data.", perNode(`holdfast_token_lead_seconds{$nodes}`)),
 	}},
 	{"Commits", []panel{
 		graph("Commit latency", "s", "From submitting a batch on the leader to its results.", percentiles("holdfast_commit_duration_seconds")...),

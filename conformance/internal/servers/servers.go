@@ -297,7 +297,7 @@ func isDone(ch <-chan struct{}) bool {
 
 // Restart starts the node's process, which must not be running.
 func (n *Node) Restart() (err error) {
-	n.process, err = proc.Start(n.Name, n.argv, []string{"GOGC=100"}, false)
+	n.process, err = proc.Start(n.Name, n.argv, []string{"GOGC=100", "HOLDFAST_GRACE_PERIOD=0s"}, false)
 	n.paused = false
 	return err
 }

@@ -848,7 +848,7 @@ components:
         reason:
           type: string
           title: reason
-          description: For a freeze, the operator's explanation.
+          description: For a freeze, the operator's explanation. For the grace period, its cause.
         expiresIn:
           title: expires_in
           description: Cluster time until a tombstone or the grace period ends. Unset for a holder or waiter.
@@ -1581,6 +1581,21 @@ components:
       title: EncryptionStatus
       additionalProperties: false
       description: EncryptionStatus describes the keys of all members. It contains no secrets.
+    holdfast.v1.EndGracePeriodRequest:
+      type: object
+      title: EndGracePeriodRequest
+      additionalProperties: false
+      description: EndGracePeriodRequest has no parameters.
+    holdfast.v1.EndGracePeriodResponse:
+      type: object
+      properties:
+        skipped:
+          title: skipped
+          description: Time that was left of the grace period; 0 if there was none.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: EndGracePeriodResponse
+      additionalProperties: false
+      description: EndGracePeriodResponse confirms that the cluster is not in a grace period.
     holdfast.v1.EndReason:
       type: string
       title: EndReason
@@ -2570,8 +2585,16 @@ components:
         graceRemaining:
           title: grace_remaining
           description: |-
-            Cluster time until the grace period after a recovery ends. Nothing is granted until then. Unset
+            Cluster time until the grace period ends. Nothing is granted until then. Unset
              if there is no grace period (HF-23.3).
+          $ref: '#/components/schemas/google.protobuf.Duration'
+        graceCause:
+          title: grace_cause
+          description: Reason for the grace period, if there is one.
+          $ref: '#/components/schemas/holdfast.v1.GraceCause'
+        tokenLead:
+          title: token_lead
+          description: Time until the responding node's clock reaches the fencing token counter. Unset if it has (HF-6.5).
           $ref: '#/components/schemas/google.protobuf.Duration'
         backup:
           title: backup
@@ -2583,6 +2606,16 @@ components:
       additionalProperties: false
       description: GetStatusResponse is one node's view of the cluster.
       required: [nodeId]
+    holdfast.v1.GraceCause:
+      type: string
+      title: GraceCause
+      enum:
+        - GRACE_CAUSE_UNSPECIFIED
+        - GRACE_CAUSE_RECOVERY
+        - GRACE_CAUSE_NEW_CLUSTER
+        - GRACE_CAUSE_LOST_WRITE
+        - GRACE_CAUSE_REVERT
+      description: GraceCause is the reason for a grace period (HF-23.10).
     holdfast.v1.Grant:
       type: object
       properties:
@@ -3893,6 +3926,12 @@ components:
           title: health
           description: Condition of the member; unset if it could not be reached.
           $ref: '#/components/schemas/holdfast.v1.MemberHealth'
+        clockOffset:
+          title: clock_offset
+          description: |-
+            Time by which the member's clock is ahead of the responding node's, or behind it if negative. It is too
+             low by the network delay. Unset if the member could not be reached or does not report its clock.
+          $ref: '#/components/schemas/google.protobuf.Duration'
       title: Member
       additionalProperties: false
       description: Member describes one node of the cluster.
@@ -6913,6 +6952,45 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.DiagnoseResponse'
+  /holdfast.v1.ClusterService/EndGracePeriod:
+    post:
+      tags:
+        - ClusterService
+      summary: EndGracePeriod
+      description: |-
+        EndGracePeriod lets the cluster grant locks at once (HF-23.10). It is safe only if no client can still
+         trust a lock that the cluster has forgotten. It requires the `admin` action, and succeeds without effect
+         if there is no grace period.
+      operationId: ClusterService_EndGracePeriod
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.EndGracePeriodRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.EndGracePeriodResponse'
   /holdfast.v1.ClusterService/GetStatus:
     post:
       tags:

@@ -52,6 +52,7 @@ def server(directory, *flags):
     """Return an endpoint, and a function that starts its node."""
     listen = {kind: f"127.0.0.1:{free_port()}" for kind in ("client", "peer", "admin")}
     options = [f"--{kind}-listen={address}" for kind, address in listen.items()]
+    options.append("--grace-period=0s")
 
     @contextmanager
     def start():

@@ -11,8 +11,8 @@ import (
 // HF-11.7: a new RPC must be listed here, or be named like a read.
 func TestEveryRPCIsClassified(t *testing.T) {
 	changesState := []string{"AbortMove", "Acquire", "AddMember", "Cancel", "ClearTombstone", "CloseSession", "Convert", "CreateToken",
-		"Execute", "ForceReconcile", "ForgetCluster", "Freeze", "MoveNamespace", "OpenSession", "PromoteMember", "PromoteStandby",
-		"Release", "RemoveMember", "Renew", "RenewSession", "RequestRelease", "RevokeGrant", "RevokeSession", "RevokeToken",
+		"EndGracePeriod", "Execute", "ForceReconcile", "ForgetCluster", "Freeze", "MoveNamespace", "OpenSession", "PromoteMember",
+		"PromoteStandby", "Release", "RemoveMember", "Renew", "RenewSession", "RequestRelease", "RevokeGrant", "RevokeSession", "RevokeToken",
 		"RotateEncryptionKeys", "SetPolicy", "Thaw", "TransferLeadership"}
 	var got []string
 	protoregistry.GlobalFiles.RangeFilesByPackage("holdfast.v1", func(file protoreflect.FileDescriptor) bool {

@@ -100,7 +100,7 @@ class Blocker:
 
     kind: str
     """`holder`, `tombstone` (a lock delay or minimum hold), `waiter` (ahead in the queue),
-    `freeze`, `grace_period` (after a recovery) or `declaration` (of another job)."""
+    `freeze`, `grace_period` (of the cluster) or `declaration` (of another job)."""
     name: str
     mode: Mode
     session_id: int

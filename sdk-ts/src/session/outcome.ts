@@ -239,7 +239,7 @@ function formatBlockers(op: Op): string {
     holder: `${b.name} is held by session ${b.sessionId} (${b.mode})`,
     tombstone: `${b.name} is blocked by a lock delay or minimum hold`,
     freeze: `${b.name} is frozen: ${b.reason}`,
-    grace_period: `${b.name} is blocked by the grace period after a recovery`,
+    grace_period: `${b.name} is blocked by the cluster's grace period`,
     declaration: `${op.label} is deferred to avoid a deadlock with session ${b.sessionId}`,
     waiter: `${b.name}: session ${b.sessionId} is ahead in the queue (${b.mode})`,
   }[b.kind];

@@ -7,7 +7,7 @@ import { button, open, test } from "./support/fixtures";
 // HF-21.7
 test("every feature that is off is explained", async ({ page, cluster, origins }, { outputDir }) => {
   const port = await findPorts();
-  const flags = `--bootstrap --client-port ${port} --history-enabled=false --stats-enabled=false`;
+  const flags = `--bootstrap --grace-period=0s --client-port ${port} --history-enabled=false --stats-enabled=false`;
   const node = spawn(BINARY, ["server", "--dir", outputDir, ...flags.split(" ")], { stdio: "ignore" });
   const exited = once(node, "exit");
   try {

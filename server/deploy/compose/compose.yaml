@@ -14,6 +14,7 @@ x-node: &node
     - --bootstrap-expect=3
     - --join=n1:7481,n2:7581,n3:7681
     - --rejoin
+    - --grace-period=0s # as in `holdfast dev`; omit it in production
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

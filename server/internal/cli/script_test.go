@@ -54,6 +54,7 @@ func TestScripts(t *testing.T) {
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("HOLDFAST_ENDPOINTS", "")
 			env.Setenv("HOLDFAST_NAMESPACE", "")
+			env.Setenv("HOLDFAST_GRACE_PERIOD", "0s")
 			env.Values[clusterKey{}] = new(devcluster.Cluster)
 			return nil
 		},

@@ -67,7 +67,7 @@ func startSmallNode(t *testing.T) *smallNode {
 		t.Fatal(err)
 	}
 	node := exec.CommandContext(t.Context(),
-		"holdfast", "server", "--bootstrap", "--pprof", "--dir", t.TempDir(), "--client-port", strconv.Itoa(port))
+		"holdfast", "server", "--bootstrap", "--grace-period=0s", "--pprof", "--dir", t.TempDir(), "--client-port", strconv.Itoa(port))
 	node.Env = append(os.Environ(), fmt.Sprint("GOMEMLIMIT=", smallMemory))
 	if err := node.Start(); err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ func TestServerReservesFileDescriptors(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := exec.CommandContext(t.Context(), "sh", "-c",
-		fmt.Sprintf(`ulimit -n %d && exec holdfast server --bootstrap --dir "$0" --client-port %d`, files, port), t.TempDir())
+		fmt.Sprintf(`ulimit -n %d && exec holdfast server --bootstrap --grace-period=0s --dir "$0" --client-port %d`, files, port), t.TempDir())
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}

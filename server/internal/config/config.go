@@ -37,6 +37,7 @@ type Config struct {
 	Standby         bool          `key:"standby" help:"join as a standby, which follows the log and can be promoted after a disaster; applies to an empty data directory"`
 	Bootstrap       bool          `key:"bootstrap" help:"bootstrap a single-node cluster if the data directory is empty"`
 	BootstrapExpect int           `key:"bootstrap_expect" help:"bootstrap a cluster when this many nodes in --join confirm that they have no state"`
+	GracePeriod     time.Duration `key:"grace_period" default:"30s" help:"time without grants in a new cluster, and after a loss of data is detected; use the longest session TTL plus lock delay, and the same value on all nodes"`
 	Join            []string      `key:"join" help:"peer addresses (host:port) of the cluster; a DNS name may resolve to several nodes"`
 	Rejoin          bool          `key:"rejoin" help:"if this node has been removed, move its data aside at startup and join as a new member; gateways always do"`
 	Listen          string        `key:"listen" default:"127.0.0.1" help:"host to listen on, for ports without their own address"`
@@ -117,6 +118,8 @@ func (c *Config) Validate() error {
 			"authentication without TLS can be bypassed through the peer port")
 	case c.Standby && c.Gateway:
 		return Errorf("a standby also serves clients", "--standby cannot be combined with --gateway")
+	case c.GracePeriod < 0 || c.GracePeriod > 24*time.Hour:
+		return Errorf("use the longest session TTL plus lock delay, or 0s for a test cluster", "--grace-period %s: must be from 0s to 24h", c.GracePeriod)
 	case c.Drain < 0:
 		return Errorf("use 0s to stop immediately", "--drain %s: must not be negative", c.Drain)
 	case c.ShutdownWait < 0:

@@ -46,7 +46,7 @@ const (
 	// For the outcome Suspended (HF-4.14). Numbers[0] is the cluster time at which to retry, or 0 if that is unknown.
 	SuspendedByFreeze
 	SuspendedByMove
-	SuspendedByGracePeriod
+	SuspendedByGracePeriod // Numbers[1] is the GraceCause, or 0 for a recovery
 	SuspendedByTombstone
 
 	// CauseCodeEnd follows the last code.

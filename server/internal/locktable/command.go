@@ -56,8 +56,8 @@ type Command interface {
 	// that are set in it. Under a lower version, Apply rejects it with InvalidVersion (HF-10.7).
 	MinVersion() uint32
 
-	// keepAlive renews the session and lease that the command refers to. Apply calls it for the
-	// whole batch before any deadline expires (HF-2.8).
+	// keepAlive renews the session and lease that the command refers to, or begins a term. Apply calls it
+	// for the whole batch before any deadline expires (HF-2.8).
 	keepAlive(t *Table)
 	// apply executes the command and fills in t.result.
 	apply(t *Table)
@@ -236,6 +236,20 @@ type (
 
 	// SetSemantics activates a semantics version (HF-10.7).
 	SetSemantics struct{ Version uint32 }
+
+	// BeginTerm is in the first entry of every term. It activates the entry's semantics version, and takes effect
+	// before anything else in the entry (HF-6.5). A duplicate is harmless.
+	BeginTerm struct {
+		TokenFloor  uint64     // the Unix time in microseconds; later tokens and session numbers exceed it
+		GracePeriod Millis     // length of the grace periods that start in this term
+		StartGrace  GraceCause // starts one now, unless it is NoGrace
+	}
+
+	// EndGrace ends the grace period, if there is one (HF-23.10).
+	EndGrace struct {
+		Principal string
+		Groups    []string
+	}
 
 	// Recover starts a new epoch and ends all sessions (HF-23.1). Package recovery applies it offline.
 	Recover struct {

@@ -274,6 +274,24 @@ func (c *SetSemantics) MinVersion() uint32 { return initialVersion }
 func (c *SetSemantics) keepAlive(*Table)   {}
 func (c *SetSemantics) apply(t *Table)     { t.setSemantics(c) }
 
+func (c *BeginTerm) Kind() string               { return "begin_term" }
+func (c *BeginTerm) Subject() Subject           { return Subject{} }
+func (c *BeginTerm) Sender() (string, []string) { return "", nil }
+func (c *BeginTerm) Idempotent() bool           { return true }
+func (c *BeginTerm) Size() int                  { return commandOverhead }
+func (c *BeginTerm) MinVersion() uint32         { return version2 }
+func (c *BeginTerm) keepAlive(t *Table)         { t.beginTerm(c) }
+func (c *BeginTerm) apply(t *Table)             { t.succeed() }
+
+func (c *EndGrace) Kind() string               { return "end_grace" }
+func (c *EndGrace) Subject() Subject           { return Subject{} }
+func (c *EndGrace) Sender() (string, []string) { return c.Principal, c.Groups }
+func (c *EndGrace) Idempotent() bool           { return false }
+func (c *EndGrace) Size() int                  { return commandOverhead + senderSize(c.Sender()) }
+func (c *EndGrace) MinVersion() uint32         { return version2 }
+func (c *EndGrace) keepAlive(*Table)           {}
+func (c *EndGrace) apply(t *Table)             { t.endGrace(c) }
+
 func (c *Recover) Kind() string       { return "recover" }
 func (c *Recover) Subject() Subject   { return Subject{} }
 func (c *Recover) Idempotent() bool   { return false }

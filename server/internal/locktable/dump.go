@@ -75,6 +75,14 @@ func (l *lock) print(b *strings.Builder) {
 	}
 }
 
+func (s *termState) formatSkipped() string {
+	var ranges [maxSkippedRanges][2]uint64
+	for i, r := range s.skipped {
+		ranges[i] = [2]uint64{r.after, r.last}
+	}
+	return fmt.Sprint(ranges)
+}
+
 // Dump formats the state with one entity per line. The model comparison requires the reference
 // model to produce the same text.
 func (t *Table) Dump() string {
@@ -88,6 +96,12 @@ func (t *Table) Dump() string {
 	}
 	if t.inGrace() {
 		fmt.Fprintf(&b, "grace period until %d\n", g.graceEnd)
+	}
+	if g.graceCause != NoGrace {
+		fmt.Fprintf(&b, "grace cause %s\n", g.graceCause)
+	}
+	if g.term != (termState{}) {
+		fmt.Fprintf(&b, "term grace=%d guesses=%d skipped=%s\n", g.term.gracePeriod, g.term.guesses, g.term.formatSkipped())
 	}
 	if s := g.sharding; s.Enabled() {
 		fmt.Fprintf(&b, "sharding %s directory=%v attached=%s,%d reconciled=%v\n", s.Name, s.IsDirectory, s.DirectoryID, s.DirectoryEpoch, s.Reconciled)

@@ -7,6 +7,7 @@ import "github.com/holdfast-dev/holdfast/server/internal/policy"
 // steps fire in the next one, which is safe because an expiry may be late (HF-2.7).
 func (t *Table) advanceTime(stamp Millis, commands []Command) {
 	t.globals.time = max(t.globals.time, stamp)
+	t.allowed.expiryStart = t.meter.steps // for the review that BeginTerm may start
 	for _, c := range commands {
 		if c.MinVersion() <= t.batchVersion {
 			c.keepAlive(t)

@@ -35,6 +35,7 @@ func (t *Table) recoverCluster(c *Recover) {
 		}
 	}
 	t.globals.epoch, t.globals.sessionKey = c.Epoch, c.SessionKey
+	t.globals.graceCause, t.globals.term = NoGrace, termState{} // its ranges belong to the old key
 	t.globals.tokenCounter = max(t.globals.tokenCounter, uint64(FirstToken(c.Epoch)-1))
 	t.globals.tokenCounter += uint64(c.TokenOffset)
 	t.globals.sharding.Reconciled = false // its namespaces may have moved since (HF-30.9)
@@ -93,29 +94,6 @@ func (o *GrantOptions) recoveryDelay(ttl Millis) Millis {
 		ttl = min(ttl, o.MaxHold)
 	}
 	return ttl + o.LockDelay
-}
-
-func (t *Table) inGrace() bool { return t.globals.graceEnd != 0 }
-
-// GraceRemaining returns the cluster time until grants resume after a recovery, or 0 (HF-23.3).
-func (t *Table) GraceRemaining() Millis { return max(0, t.globals.graceEnd-t.globals.time) }
-
-// endGraceIfDue ends the grace period and schedules the grants that it has delayed.
-func (t *Table) endGraceIfDue() {
-	if !t.inGrace() || t.GraceRemaining() > 0 {
-		return
-	}
-	t.globals.graceEnd = 0
-	for _, ns := range t.namespacesByName() {
-		if t.mayFireTimers() {
-			t.startReview(ns)
-		} else {
-			t.setReviewCursor(ns, ns.order.First)
-		}
-		if ns.review != nil || ns.firstGrantable() != nil {
-			t.deferGrants(ns, false)
-		}
-	}
 }
 
 // LongestTTL returns the longest TTL of a live session.

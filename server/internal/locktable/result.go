@@ -154,9 +154,10 @@ type Blocker struct {
 	Request uint64  // set for a waiter
 	Arrival Index   // set for a waiter
 
-	Remaining Millis // until a tombstone or the grace period ends
-	Reason    string // set for a freeze
-	ForMove   bool   // the freeze is the drain of a move, which has no Reason (HF-30.4)
+	Remaining Millis     // until a tombstone or the grace period ends
+	Grace     GraceCause // set for the grace period
+	Reason    string     // set for a freeze
+	ForMove   bool       // the freeze is the drain of a move, which has no Reason (HF-30.4)
 }
 
 // CycleStep is an owner on a deadlock cycle and the request with which it waits for the next owner.
@@ -228,6 +229,9 @@ type Effects struct {
 	Events  []Event  // in order of occurrence
 	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
 	Steps   int      // the work of the batch, which is the same on all replicas (HF-12.1)
+
+	Grace        GraceCause // of the grace period that is running after the batch
+	ProvedRevert bool       // a command's session has shown that the table is behind its own past (HF-6.6)
 
 	Admission *AdmissionState // nil unless the batch changed it
 

@@ -102,6 +102,7 @@ func (t *Table) authorize(id SessionID, principal string) *session {
 	case s == nil:
 		t.reject(SessionNotFound)
 		t.result.Session = id
+		t.examineUnknownSession(id)
 		return nil
 	case s.principal != principal:
 		t.reject(PermissionDenied)

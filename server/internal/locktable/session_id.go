@@ -5,7 +5,13 @@ import (
 	"encoding/binary"
 )
 
-// NthSessionID returns the ID of the n-th session opened in this cluster, counting from 1 (HF-2.1).
+const (
+	sessionIDBit       = 1 << 62
+	halfBits, halfMask = 31, 1<<31 - 1
+	feistelRounds      = 4
+)
+
+// NthSessionID returns the ID of the session with the number n, counting from 1 (HF-2.1).
 //
 // The ID is a keyed permutation of n: a four-round Feistel network over 62 bits. IDs therefore never
 // repeat and are the same on every replica, but one ID does not reveal another. Bit 62 is always set,
@@ -16,14 +22,32 @@ func (t *Table) NthSessionID(n uint64) SessionID {
 	if t.globals.sessionKey == 0 {
 		return SessionID(n)
 	}
-	const halfBits, halfMask = 31, 1<<31 - 1
+	left, right := n>>halfBits&halfMask, n&halfMask
+	for round := range uint64(feistelRounds) {
+		left, right = right, left^t.feistel(round, right)
+	}
+	return SessionID(sessionIDBit | left<<halfBits | right)
+}
+
+// sessionNumber is the inverse of NthSessionID. It returns 0 for a malformed ID.
+func (t *Table) sessionNumber(id SessionID) uint64 {
+	if t.globals.sessionKey == 0 {
+		return uint64(id)
+	}
+	if id/sessionIDBit != 1 {
+		return 0
+	}
+	left, right := uint64(id)>>halfBits&halfMask, uint64(id)&halfMask
+	for round := range uint64(feistelRounds) {
+		left, right = right^t.feistel(feistelRounds-1-round, left), left
+	}
+	return left<<halfBits | right
+}
+
+func (t *Table) feistel(round, half uint64) uint64 {
 	var block [16]byte
 	binary.BigEndian.PutUint64(block[:], t.globals.sessionKey)
-	left, right := n>>halfBits&halfMask, n&halfMask
-	for round := range uint64(4) {
-		binary.BigEndian.PutUint64(block[8:], round<<32|right)
-		sum := sha256.Sum256(block[:])
-		left, right = right, left^(binary.BigEndian.Uint64(sum[:])&halfMask)
-	}
-	return SessionID(1<<62 | left<<halfBits | right)
+	binary.BigEndian.PutUint64(block[8:], round<<32|half)
+	sum := sha256.Sum256(block[:])
+	return binary.BigEndian.Uint64(sum[:]) & halfMask
 }

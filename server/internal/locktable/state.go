@@ -18,16 +18,18 @@ type globals struct {
 	index          uint64 // Raft index of the last batch
 	time           Millis // cluster time; never decreases
 	epoch          uint32
-	tokenCounter   uint64 // the last token, or a floor; never decreases
-	graceEnd       Millis // 0 unless a grace period is running (HF-23.3)
-	sessionsOpened uint64 // number of sessions ever opened
-	sessionKey     uint64 // see NthSessionID
+	tokenCounter   uint64     // the last token, or a floor; never decreases
+	graceEnd       Millis     // 0 unless a grace period is running (HF-23.3)
+	graceCause     GraceCause // NoGrace for a recovery, as in semantics version 1
+	sessionsOpened uint64     // number of the last session, or a floor (HF-6.5)
+	sessionKey     uint64     // see NthSessionID
 	limits         Limits
 	memoryFull     bool
 	capacity       Capacity
 	version        uint32 // active semantics version
 	frontSeq       int64  // lowest backlog sequence number assigned so far
 	backSeq        int64  // highest backlog sequence number assigned so far
+	term           termState
 
 	sharding          Sharding
 	directoryRevision uint64

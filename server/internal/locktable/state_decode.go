@@ -99,6 +99,10 @@ func (g *globals) decode(d *decoder) {
 	if d.extension(extCapacity) {
 		g.capacity = Capacity{d.Uint(), d.Uint()}
 	}
+	if d.extension(extGraceCause) {
+		g.graceCause = GraceCause(d.Uint())
+	}
+	g.term.decode(d)
 }
 
 func (s *session) decode(d *decoder) {

@@ -150,6 +150,10 @@ func (g *globals) encode(to []byte) []byte {
 		e.Uint(g.capacity.Bytes)
 		e.Uint(g.capacity.MinShare)
 	}
+	if e.extension(extGraceCause, g.graceCause != NoGrace) {
+		e.Uint(uint64(g.graceCause))
+	}
+	g.term.encode(&e)
 	return e.Encoder
 }
 

@@ -56,6 +56,8 @@ const (
 	extPreviousPolicy
 	extRolledBack // has no value
 	extImposed    // has no value
+	extGraceCause
+	extTerm
 
 	firstUnknownTag
 )

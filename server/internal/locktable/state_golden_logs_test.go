@@ -16,6 +16,7 @@ var goldenLogs = []struct {
 }{
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
 	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
+	{"terms", replayGoldenTermsLog},
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
@@ -268,4 +269,18 @@ func replayGoldenStepsLog(t *testing.T) *Table {
 	f.tuning.Steps = 20
 	f.apply([]Command{acquire(3, exclusive("a")), &Freeze{Principal: policy.AdminPrincipal, Namespace: DefaultNamespace, Prefix: "b"}})
 	return f.Table
+}
+
+// replayGoldenTermsLog leaves two skipped ranges, a wrong guess, and a waiter in a grace period.
+func replayGoldenTermsLog(t *testing.T) *Table {
+	t.Helper()
+	table := NewWithTuning(goldenTuning)
+	apply := func(commands ...Command) {
+		table.Apply(Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: version2, Commands: commands})
+	}
+	acquire := &Acquire{Namespace: DefaultNamespace, TTL: day, WaitLimit: day, Claims: []Claim{exclusive("a")}}
+	apply(&Bootstrap{ClusterID: "golden", SessionKey: 42}, &BeginTerm{TokenFloor: 1000}, acquire, acquire)
+	apply(&BeginTerm{TokenFloor: 2000, GracePeriod: 5000, StartGrace: GraceAfterLostWrite})
+	apply(&RenewSession{Session: table.NthSessionID(1 << 50)}, acquire)
+	return table
 }

@@ -83,7 +83,7 @@ func compareGolden(t *testing.T, path, text string) {
 // goldenSnapshots returns the text of each table in the golden file, without its heading.
 func goldenSnapshots(t *testing.T) (snapshots []string) {
 	t.Helper()
-	for _, section := range strings.Split(readGolden(t, snapshotsPath), "# ")[1:] {
+	for _, section := range strings.Split(readGolden(t, snapshotsPath)+readGolden(t, snapshotsPathV2), "# ")[1:] {
 		_, text, _ := strings.Cut(section, "\n")
 		snapshots = append(snapshots, text)
 	}
@@ -102,16 +102,19 @@ func parseGolden(t *testing.T, text string) (records [][]byte) {
 	return records
 }
 
-const snapshotsPath = "testdata/snapshots.golden"
+// Each semantics version has its own golden files, so that those of a released version never change.
+const snapshotsPath, snapshotsPathV2 = "testdata/snapshots.golden", "testdata/snapshots_v2.golden"
 
 // HF-10.5, HF-10.7: every build must reproduce these snapshots from their logs, and restore them. A failure
 // means that a change would break upgrades.
 func TestGoldenSnapshot(t *testing.T) {
-	var replayed strings.Builder
+	replayed := map[uint32]string{}
 	for _, log := range goldenLogs {
-		fmt.Fprintf(&replayed, "# %s\n%s", log.name, formatGolden(t, log.replay(t)))
+		table := log.replay(t)
+		replayed[table.SemanticsVersion()] += fmt.Sprintf("# %s\n%s", log.name, formatGolden(t, table))
 	}
-	compareGolden(t, snapshotsPath, replayed.String())
+	compareGolden(t, snapshotsPath, replayed[initialVersion])
+	compareGolden(t, snapshotsPathV2, replayed[version2])
 	for _, want := range goldenSnapshots(t) {
 		restored, err := restoreRecords(parseGolden(t, want))
 		if err != nil {

@@ -25,12 +25,16 @@ func layoutSubjects() []any {
 // test sets the fields of each record and digest one after another, in the order of the golden file, and
 // compares the encoding after each. A new extension only appends a line.
 func TestGoldenLayout(t *testing.T) {
-	const path = "testdata/layout.golden"
-	var listed []string
-	for line := range strings.Lines(readGolden(t, path)) {
-		listed = append(listed, strings.Fields(line)[0])
+	const pathV1, pathV2 = "testdata/layout.golden", "testdata/layout_v2.golden"
+	fieldsIn := func(path string) (fields []string) {
+		for line := range strings.Lines(readGolden(t, path)) {
+			fields = append(fields, strings.Fields(line)[0])
+		}
+		return fields
 	}
-	var got strings.Builder
+	listedV1 := fieldsIn(pathV1)
+	listed := slices.Concat(listedV1, fieldsIn(pathV2))
+	var gotV1, gotV2 strings.Builder
 	kinds := map[recordKind]bool{}
 	for _, subject := range layoutSubjects() {
 		v := reflect.ValueOf(subject).Elem()
@@ -47,7 +51,11 @@ func TestGoldenLayout(t *testing.T) {
 			} else {
 				subject.(deduplicated).encodeDigest(&e)
 			}
-			fmt.Fprintf(&got, "%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
+			got := &gotV2
+			if slices.Contains(listedV1, field) {
+				got = &gotV1
+			}
+			fmt.Fprintf(got, "%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
 		}
 	}
 	for kind := recordGlobals; kind < firstUnknownRecord; kind++ {
@@ -55,7 +63,8 @@ func TestGoldenLayout(t *testing.T) {
 			t.Errorf("layoutSubjects has no record of kind %d", kind)
 		}
 	}
-	compareGolden(t, path, got.String())
+	compareGolden(t, pathV1, gotV1.String())
+	compareGolden(t, pathV2, gotV2.String())
 }
 
 // referenceFields are the fields by which a record refers to another entity.

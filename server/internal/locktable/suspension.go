@@ -2,7 +2,7 @@ package locktable
 
 // Suspended requests (HF-4.13).
 //
-// A freeze, a move, the grace period of a recovery and an unsafe declaration all hold a request back in
+// A freeze, a move, the grace period and an unsafe declaration all hold a request back in
 // the same way. The request stays in the wait order, but its queue entries have the mode None. It therefore
 // keeps its place, has a wait limit and counts toward the limits, but blocks nothing and has no wait-for
 // edges. For example, with db frozen, A requests both db and cache, and then B requests cache:
@@ -172,7 +172,7 @@ func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
 	case byMove:
 		only.ForMove = true
 	case byGracePeriod:
-		only.Kind, only.Mode, only.Remaining = GracePeriod, X, t.GraceRemaining()
+		only.Kind, only.Mode, only.Remaining, only.Grace = GracePeriod, X, t.GraceRemaining(), t.GraceCause()
 	case byDeclaration:
 		return r.competitors()
 	}

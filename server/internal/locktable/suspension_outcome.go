@@ -64,7 +64,7 @@ func (r *request) suspensionCause() (_ *Cause, detail string, taken bool) {
 	case r.suspension == byMove:
 		return newCause(SuspendedByMove, ""), "", false
 	case r.suspension == byGracePeriod:
-		return newCause(SuspendedByGracePeriod, "", max(until, t.globals.graceEnd)), "", false
+		return newCause(SuspendedByGracePeriod, "", max(until, t.globals.graceEnd), int64(t.globals.graceCause)), "", false
 	case imposed:
 		return newCause(SuspendedByTombstone, "", until), "", false
 	}

@@ -92,6 +92,7 @@ type Table struct {
 	batchVersion      uint32 // see versionFor
 	skipBlockers      bool
 	evictionsDone     bool
+	provedRevert      bool
 	results           []Result
 	events            []Event
 	orders            []LockOrder
@@ -157,7 +158,7 @@ func newTable(tuning Tuning) *Table {
 
 // Apply executes one batch in the order of HF-2.8:
 //
-//  1. Advance cluster time and renew the sessions and leases that the commands refer to.
+//  1. Advance cluster time, begin a term, and renew the sessions and leases that the commands refer to.
 //  2. Fire the timers that are due, and drain the backlog as far as the budget allows.
 //  3. Execute the commands. A rejected command does not affect the others (HF-7.6).
 //
@@ -166,12 +167,13 @@ func newTable(tuning Tuning) *Table {
 func (t *Table) Apply(b Batch) Effects {
 	admissionBefore := t.admission
 	t.at = Index{Entry: b.Index}
-	t.batchVersion = t.versionFor(&b)
 	t.budget = t.tuning.BatchWork
 	t.startCounting()
 	t.events, t.orders, t.skipBlockers = t.events[:0], t.orders[:0], b.SkipBlockers
 	t.store.touch(t.globals.header())
 	t.globals.index = b.Index
+	t.activateVersion(&b)
+	t.batchVersion, t.provedRevert = t.versionFor(&b), false
 	t.advanceTime(b.Stamp, b.Commands)
 	t.drainBacklog()
 	t.resolveRemainingDeadlocks()
@@ -201,6 +203,7 @@ func (t *Table) Apply(b Batch) Effects {
 	effects := Effects{
 		Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders,
 		Backlog: t.hasBacklog() || t.hasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.steps,
+		Grace: t.GraceCause(), ProvedRevert: t.provedRevert,
 	}
 	if t.admission != admissionBefore {
 		effects.Admission = t.admission

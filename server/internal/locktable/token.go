@@ -2,8 +2,8 @@ package locktable
 
 // Fencing tokens (HF-6).
 //
-// The counter starts at the Unix time in microseconds, and a recovery sets it to that time again. In between
-// it advances by one for each token, and more slowly than the clock. A new incarnation therefore starts above
+// The counter starts at the Unix time in microseconds, and every term and recovery raises it to that time again. In
+// between it advances by one for each token, and more slowly than the clock. A leader therefore starts above
 // all earlier tokens without knowing them. For example:
 //
 //	bootstrap at 2027-01-04 08:00:00.25      1799049600250001, 1799049600250002, ...
@@ -28,7 +28,7 @@ const (
 // FirstToken returns the lowest fencing token of an epoch.
 func FirstToken(epoch uint32) Token { return (EpochOrigin+Token(epoch))*tokensPerEpoch + 1 }
 
-// BootstrapFloor returns the token floor of a cluster that is created at a Unix time in microseconds. A time outside the
+// BootstrapFloor returns the token floor of a cluster or term that starts at a Unix time in microseconds. A time outside the
 // range of epochs must come from a wrong clock. ok is then false, and the floor is the lowest one, which any
 // recovery can exceed.
 func BootstrapFloor(now int64) (floor uint64, ok bool) {
@@ -42,6 +42,10 @@ func BootstrapFloor(now int64) (floor uint64, ok bool) {
 func (t *Table) MinNextEpoch() uint32 {
 	return uint32(max(t.globals.tokenCounter/tokensPerEpoch, EpochOrigin)-EpochOrigin) + 1
 }
+
+// TokenLead returns how far the token counter is ahead of a Unix time in microseconds, or 0. Until the clock has
+// caught up, a new term does not raise the counter (HF-6.5).
+func (t *Table) TokenLead(now int64) Millis { return max(0, int64(t.globals.tokenCounter)-now) / 1000 }
 
 // nextToken returns a token that is greater than all earlier ones (HF-6.1).
 func (t *Table) nextToken() Token {

@@ -45,6 +45,8 @@ func (s *script) adminCommand(in *inputLine) locktable.Command {
 		return &locktable.Freeze{
 			Principal: principal, Groups: groups, Namespace: in.text("ns", "default"), Prefix: in.next(), Reason: in.text("reason", "repairs"),
 		}
+	case "end-grace":
+		return &locktable.EndGrace{Principal: principal, Groups: groups}
 	case "thaw":
 		return &locktable.Thaw{Principal: principal, Groups: groups, Namespace: in.text("ns", "default"), Prefix: in.next()}
 	case "policy":

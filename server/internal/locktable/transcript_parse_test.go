@@ -163,6 +163,12 @@ func (s *script) read(in *inputLine) locktable.Command {
 		return &locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: uint64(in.number("bytes", 0)), MinShare: uint64(in.number("min-share", 0))}}
 	case "semantics":
 		return &locktable.SetSemantics{Version: uint32(in.parseInt(in.next()))}
+	case "term":
+		c := &locktable.BeginTerm{TokenFloor: uint64(in.number("floor", 0)), GracePeriod: in.millis("grace")}
+		if in.text("start", "") == "new" {
+			c.StartGrace = locktable.GraceOfNewCluster
+		}
+		return c
 	case "bootstrap":
 		return &locktable.Bootstrap{ClusterID: "second", TokenFloor: uint64(in.number("floor", 0))}
 	case "epoch":

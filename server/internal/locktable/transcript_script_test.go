@@ -240,7 +240,12 @@ func (s *script) open(number locktable.SessionID) error {
 func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]string, error) {
 	s.ensureTable()
 	s.index++
-	batch := locktable.Batch{Index: s.index, Stamp: stamp, Version: 1, Commands: commands}
+	batch := locktable.Batch{Index: s.index, Stamp: stamp, Version: s.table.SemanticsVersion(), Commands: commands}
+	for _, c := range commands {
+		if _, ok := c.(*locktable.BeginTerm); ok {
+			batch.Version = c.MinVersion()
+		}
+	}
 	before := s.table.Time()
 	effects := s.table.Apply(batch)
 	s.replica.Apply(batch)

@@ -4,7 +4,10 @@ import "errors"
 
 // MaxSemanticsVersion is the highest semantics version that this build can apply (HF-10.7). Increase
 // it when a release adds a command or a field, or changes the effect of an existing one.
-const MaxSemanticsVersion = 1
+const MaxSemanticsVersion = version2
+
+// version2 adds BeginTerm, EndGrace and the proof of a revert (HF-6.5, HF-6.6, HF-23.10).
+const version2 = 2
 
 // initialVersion is the semantics version of a new table.
 const initialVersion = 1

@@ -34,6 +34,7 @@ type Status struct {
 	Memory           MemoryUsage
 	Capacity         Capacity
 	GraceRemaining   Millis
+	GraceCause       GraceCause
 }
 
 // Status returns the table's counters and settings.
@@ -46,7 +47,7 @@ func (t *Table) Status() Status {
 		ClusterID: t.globals.clusterID, Index: t.globals.index, Time: t.globals.time, Epoch: t.globals.epoch,
 		SemanticsVersion: t.globals.version, Sessions: sessions, Grants: t.grantCount, Waiting: t.waiterCount,
 		Limits: t.globals.limits, MemoryFull: t.globals.memoryFull, GraceRemaining: t.GraceRemaining(),
-		Freezes: t.freezeCount, Memory: t.memory, Capacity: t.globals.capacity,
+		Freezes: t.freezeCount, Memory: t.memory, Capacity: t.globals.capacity, GraceCause: t.GraceCause(),
 	}
 }
 

@@ -91,7 +91,7 @@ func (t *Table) classifyBySubject(command Command, access *policy.Access) Classi
 		return t.classifyByNonce(c.nonceKey(), ClassWork, true)
 	case *Cancel:
 		return t.classifyByNonce(c.nonceKey(), ClassRedundant, true)
-	case *SetPolicy, *CreateToken, *RevokeToken:
+	case *SetPolicy, *CreateToken, *RevokeToken, *EndGrace:
 		return Classification{Class: classIf(access.AllowsCluster(policy.Admin), ClassAdmin, ClassDenied)}
 	}
 	return Classification{Class: ClassAdmin}

@@ -11,7 +11,7 @@ func (t *Table) CoveredBy(namespace, name string) (steps []WaitStep) {
 		blockers = append(blockers, Blocker{Kind: Frozen, Name: name, Mode: X, ForMove: true})
 	}
 	if t.inGrace() {
-		blockers = append(blockers, Blocker{Kind: GracePeriod, Name: name, Mode: X, Remaining: t.GraceRemaining()})
+		blockers = append(blockers, Blocker{Kind: GracePeriod, Name: name, Mode: X, Remaining: t.GraceRemaining(), Grace: t.GraceCause()})
 	}
 	ns := t.namespaces[namespace]
 	for end := 0; ns != nil && end < len(name) && len(blockers) < maxBlockers; end++ {

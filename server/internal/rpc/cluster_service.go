@@ -65,10 +65,19 @@ func (s *Services) Status(ctx context.Context) *v1.GetStatusResponse {
 		resp.MemoryFull = status.MemoryFull
 		if status.GraceRemaining > 0 {
 			resp.GraceRemaining = durationpb.New(time.Duration(status.GraceRemaining) * time.Millisecond)
+			resp.GraceCause = v1.GraceCause(status.GraceCause)
+		}
+		if lead := t.TokenLead(time.Now().UnixMicro()); lead > 0 {
+			resp.TokenLead = durationpb.New(time.Duration(lead) * time.Millisecond)
 		}
 	})
 	s.Members.Status(ctx, resp)
 	return resp
+}
+
+func (s clusterService) EndGracePeriod(ctx context.Context, req *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error) {
+	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_EndGracePeriod{EndGracePeriod: req}})
+	return reply.GetEndGracePeriod(), apierror.ToConnect(err)
 }
 
 // Diagnose uses this node's copy of the policy, so that it works without a quorum (HF-15.9).

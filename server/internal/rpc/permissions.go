@@ -81,6 +81,7 @@ var permissions = map[string]permission{
 	api.ClusterServiceAddMemberProcedure:          {action: policy.Operate},
 	api.ClusterServicePromoteMemberProcedure:      {action: policy.Operate},
 	api.ClusterServicePromoteStandbyProcedure:     {action: policy.Admin},
+	api.ClusterServiceEndGracePeriodProcedure:     {action: policy.Admin},
 	api.ClusterServiceRemoveMemberProcedure:       {action: policy.Operate},
 	api.ClusterServiceTransferLeadershipProcedure: {action: policy.Operate},
 

@@ -129,6 +129,7 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 	}
 	var state *v1.EventsResponse
 	var err *v1.Error
+	mayProveRevert := false
 	s.Node.View(func(t *locktable.Table) {
 		if owner, _, known := t.SessionOwner(s.id); known && owner != guard.Caller(ctx).Principal {
 			err = s.Guard.Deny(ctx, guard.Requirement{}, protoconv.ForeignSessionMessage(s.id))
@@ -136,9 +137,12 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 		}
 		state = protoconv.SessionState(t, s.id)
 		if state == nil {
-			err = protoconv.MissingSessionError(t, s.id)
+			err, mayProveRevert = protoconv.MissingSessionError(t, s.id), t.MayProveRevert(s.id)
 		}
 	})
+	if mayProveRevert { // The client gives the session up after this error, so the log would never see its ID (HF-6.6).
+		_, _ = sessionService{s.Services}.RenewSession(ctx, &v1.RenewSessionRequest{SessionId: uint64(s.id)})
+	}
 	if err != nil {
 		return apierror.ToConnect(err)
 	}

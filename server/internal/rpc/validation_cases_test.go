@@ -485,6 +485,7 @@ var validationCases = map[string]methodCases{
 			{`{"exclude":["/"]}`, invalidArgument, "exclude[0]", "letters, digits, - _ and ."},
 		},
 	},
+	"ClusterService/EndGracePeriod": {valid: []string{`{}`}},
 	"ClusterService/TransferLeadership": {
 		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{"nodeId":"/"}`, invalidArgument, "node_id", "letters, digits, - _ and ."}},
 	},

@@ -69,6 +69,9 @@ type Config struct {
 	// existing cluster dials the node in that time, the node is a member that has lost its data,
 	// and Start fails or, with BootstrapExpect, keeps waiting for that cluster.
 	BootstrapWait time.Duration
+	// GracePeriod is the time without grants in a new cluster, and after a loss of data has been detected (default:
+	// none; HF-23.10).
+	GracePeriod time.Duration
 
 	// Sharding is empty unless the cluster shares namespaces with others.
 	Sharding config.Sharding

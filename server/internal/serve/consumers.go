@@ -31,6 +31,7 @@ func (s *Server) consumers() (list journal.Consumers) {
 	list = append(list, s.waiters, s.hub, &s.announcer)
 
 	// These come last, so that they do not delay responses.
+	list = append(list, &graceReporter{log: s.log, started: s.started, reverts: s.reverts})
 	if s.stats != nil {
 		list = append(list, s.stats, s.lockOrder)
 	}

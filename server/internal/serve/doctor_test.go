@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -47,7 +48,8 @@ func sharded(w *ward) {
 var mishaps = []mishap{
 	{name: "a voter is down", setup: sharded, cause: func(w *ward) { w.nodes[2].server.Kill() }, want: []string{
 		"critical quorum: 2 of 3 voters are working", "warning members: voter n2 is unreachable",
-		"unknown peers: ...: n2", "unknown lag: ...: n2", "unknown versions: ...: n2", "unknown disks: ...: n2", "unknown memory: ...: n2",
+		"unknown peers: ...: n2", "unknown lag: ...: n2", "unknown versions: ...: n2", "unknown clocks: ...: n2",
+		"unknown disks: ...: n2", "unknown memory: ...: n2",
 		"unknown forecasts: ...: n2", "unknown security: ...: n2", "unknown encryption: ...: n2", "unknown restart: ...: n2", "unknown backups: ...: n2",
 	}},
 	{name: "the quorum is lost", setup: func(w *ward) {
@@ -77,7 +79,19 @@ var mishaps = []mishap{
 		if got := w.gauge(0, "holdfast_expected_voters"); got != 3 {
 			w.t.Errorf("holdfast_expected_voters = %v, want 3", got)
 		}
-	}, want: []string{"critical quorum: the cluster has 1 of 3 expected voters", "warning recovery: the cluster has been recovered"}},
+	}, want: []string{"critical quorum: the cluster has 1 of 3 expected voters", "warning recovery: the cluster was recovered"}},
+	{name: "a term began while the clocks were fast", cause: func(w *ward) {
+		begin := &locktable.BeginTerm{TokenFloor: uint64(time.Now().Add(time.Hour).UnixMicro())}
+		for _, n := range w.nodes {
+			if n.server.proposer.IsLeader() {
+				w.must(n.server.submit(w.t.Context(), begin))
+			}
+		}
+		w.settle()
+		if got := w.gauge(0, "holdfast_token_lead_seconds"); got < 3500 {
+			w.t.Errorf("holdfast_token_lead_seconds = %v, want almost an hour", got)
+		}
+	}, want: []string{"warning clocks: fencing tokens are 59m"}},
 	{name: "a backup is restored on one node without --join", cause: func(w *ward) {
 		file, err := os.Create(filepath.Join(w.t.TempDir(), "saved.hfb"))
 		w.must(err)
@@ -290,7 +304,7 @@ func TestDoctorPassesHealthyCluster(t *testing.T) {
 		w.issue(w.nodes[2], next, pki.Request{})
 		w.settle()
 		for range 2 { // the second probe of the store finds the object of the first
-			w.want("ok quorum", "ok members", "ok peers", "ok zones", "ok lag", "ok versions", "ok disks", "ok memory", "ok load",
+			w.want("ok quorum", "ok members", "ok peers", "ok zones", "ok lag", "ok versions", "ok clocks", "ok disks", "ok memory", "ok load",
 				"ok security", "ok tokens", "ok encryption", "ok restart", "ok backups", "!ok forecasts")
 		}
 	})

@@ -79,6 +79,7 @@ func (s *Server) metricsState() metrics.State {
 		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)
 		out.MemoryFull, out.Freezes = status.MemoryFull, status.Freezes
 		out.Epoch, out.GraceRemaining = s.node.Incarnation().Epoch, time.Duration(status.GraceRemaining)*time.Millisecond
+		out.TokenLead = time.Duration(t.TokenLead(time.Now().UnixMicro())) * time.Millisecond
 		out.SemanticsVersion = t.SemanticsVersion()
 		out.ClusterTime = time.Duration(t.Time()) * time.Millisecond
 	})

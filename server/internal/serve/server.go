@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/term"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -65,6 +66,8 @@ type Server struct {
 	// The path of a request.
 	services *rpc.Services
 	proposer *proposer.Proposer
+	terms    *term.Opener
+	reverts  chan uint64 // see graceReporter
 	node     *raftnode.Node
 
 	// Consumers of the log; see consumers.go.
@@ -222,7 +225,9 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 
 // openNode opens the Raft node and creates the proposer, consumers and RPC services.
 func (s *Server) openNode(dir *datadir.Dir) error {
-	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID()})
+	membersReady := make(chan struct{})
+	s.terms, s.reverts = s.newTermOpener(membersReady), make(chan uint64, 1)
+	s.proposer = proposer.New(proposer.Config{NodeID: dir.NodeID(), OpenTerm: s.openTerm})
 	s.sharding = newSharding(s)
 	s.waiters = waiters.New(s.clientProposer(), waiters.Config{})
 	s.hub = watch.New(watch.Config{})
@@ -238,6 +243,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Dir:           dir,
 		Streams:       s.port.Raft(),
 		Bootstrap:     s.config.Bootstrap,
+		FirstCommands: s.firstCommands,
 		Timing:        s.config.Timing,
 		SnapshotBytes: s.config.SnapshotBytes,
 		Trailing:      s.config.Trailing,
@@ -252,6 +258,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	}
 	s.node, s.announcer.announce = node, node.Announce
 	s.members, s.rotator = s.newMembers(dir), s.newRotator()
+	close(membersReady)
 	s.doctor = s.newDoctor(dir)
 	s.referee.Load().Attach(s.members)
 	s.registerNodeMetrics()

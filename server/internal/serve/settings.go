@@ -36,6 +36,7 @@ func NewConfig(settings *config.Config) (Config, error) {
 		AdvertisePeer:   settings.Peer.Advertise,
 		Bootstrap:       settings.Bootstrap,
 		BootstrapExpect: settings.BootstrapExpect,
+		GracePeriod:     settings.GracePeriod,
 		Join:            settings.Join,
 		Rejoin:          settings.Rejoin || settings.Gateway,
 		AllowOrigins:    settings.Client.AllowOrigins,

@@ -22,6 +22,7 @@ func (s *Server) startTasks() {
 			View: s.node.View, IsLeader: s.proposer.IsLeader, Submit: s.submit, Logger: s.log,
 		})
 	})
+	s.tasks.Go(func() { s.reportReverts(s.background) })
 	s.tasks.Go(func() { s.rotator.Run(s.background) })
 	s.tasks.Go(func() { s.runBackups(s.background) })
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })

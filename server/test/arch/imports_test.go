@@ -32,7 +32,7 @@ var layers = [][]string{
 	{"internal/cluster/directory", "internal/cluster/membership"},
 	{"internal/rpc"},
 	{"internal/cluster/backup"},
-	{"internal/telemetry/tracing"},
+	{"internal/telemetry/tracing", "internal/replication/term"},
 	{"internal/replication/proposer", "internal/journal/waiters", "internal/journal/watch", "internal/telemetry/metrics"},
 	{"internal/journal/stats", "internal/journal/lockorder"},
 	{"internal/journal/audit", "internal/journal/history"},

@@ -126,7 +126,7 @@ func sameRecord(a, b raftnode.LogRecord) bool {
 }
 
 func entryOf(record raftnode.LogRecord) check.Entry {
-	e := check.Entry{Batch: model.Batch{Index: record.Index, Stamp: record.Entry.Stamp}, Applied: check.Never}
+	e := check.Entry{Batch: model.Batch{Index: record.Index, Stamp: record.Entry.Stamp, Version: record.Entry.Version}, Applied: check.Never}
 	for _, c := range record.Entry.Commands {
 		e.Commands = append(e.Commands, modelcheck.ToModel(c))
 	}

@@ -94,7 +94,7 @@ func (w *workspace) command(ctx context.Context, args []string) *exec.Cmd {
 	for _, arg := range args {
 		cmd.Args = append(cmd.Args, os.Expand(arg, w.url))
 	}
-	cmd.Dir, cmd.Env = w.dir, []string{"TZ=UTC", "TMPDIR=" + w.root, clockshift.DirEnv + "=" + w.root}
+	cmd.Dir, cmd.Env = w.dir, []string{"TZ=UTC", "HOLDFAST_GRACE_PERIOD=0s", "TMPDIR=" + w.root, clockshift.DirEnv + "=" + w.root}
 	return cmd
 }
 

@@ -43,7 +43,7 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 			difference = fmt.Sprintf("panic: %v\n%s", r, debug.Stack())
 		}
 	}()
-	batch := model.Batch{Index: b.Index, Stamp: b.Stamp}
+	batch := model.Batch{Index: b.Index, Stamp: b.Stamp, Version: b.Version}
 	for _, c := range b.Commands {
 		batch.Commands = append(batch.Commands, ToModel(c))
 	}

@@ -89,6 +89,10 @@ func arguments(command locktable.Command) model.Command {
 		return model.Command{Kind: "SetMemoryFull", Full: c.Full}
 	case *locktable.SetSemantics:
 		return model.Command{Kind: "SetSemantics", Number: c.Version}
+	case *locktable.BeginTerm:
+		return model.Command{Kind: "BeginTerm", TokenFloor: int64(c.TokenFloor), Wait: c.GracePeriod, Reason: c.StartGrace.String()}
+	case *locktable.EndGrace:
+		return model.Command{Kind: "EndGrace"}
 	case *locktable.Recover:
 		return model.Command{Kind: "Recover", Number: c.Epoch, SessionKey: c.SessionKey, Wait: c.Grace, TokenOffset: c.TokenOffset}
 	case *locktable.EnableSharding:

@@ -13,13 +13,19 @@ import (
 // dumpModel formats the model's state in the format of Table.Dump.
 func dumpModel(m *model.Table) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "T=%d epoch=%d counter=%d last-session=%d version=1 limits=%d,%d,%d\n", m.T, m.Epoch, m.Counter,
-		m.LastSession, m.Limits.WaitersPerName, m.Limits.GrantsPerSession, m.Limits.SessionsPerPrincipal)
+	fmt.Fprintf(&b, "T=%d epoch=%d counter=%d last-session=%d version=%d limits=%d,%d,%d\n", m.T, m.Epoch, m.Counter,
+		m.LastSession, m.Version, m.Limits.WaitersPerName, m.Limits.GrantsPerSession, m.Limits.SessionsPerPrincipal)
 	if m.MemoryFull {
 		b.WriteString("memory full\n")
 	}
 	if m.GraceEnd != 0 {
 		fmt.Fprintf(&b, "grace period until %d\n", m.GraceEnd)
+	}
+	if m.GraceCause != "" {
+		fmt.Fprintf(&b, "grace cause %s\n", m.GraceCause)
+	}
+	if m.Term != (model.Term{}) {
+		fmt.Fprintf(&b, "term grace=%d guesses=%d skipped=%v\n", m.Term.GracePeriod, m.Term.Guesses, m.Term.Skipped)
 	}
 	dumpPlacements(&b, m)
 	dumpAuth(&b, m)

@@ -114,7 +114,7 @@ func (g *generator) batch() locktable.Batch {
 	case g.chance(1) && g.chance(30):
 		g.now += 600_000
 	}
-	b := locktable.Batch{Index: g.index, Stamp: g.now, Version: 1}
+	b := locktable.Batch{Index: g.index, Stamp: g.now, Version: locktable.MaxSemanticsVersion}
 	if g.chance(2) {
 		b.Stamp -= 500 // cluster time must not move backwards
 	}
@@ -275,7 +275,7 @@ func (g *generator) command() locktable.Command {
 	case n < 993:
 		return g.limits()
 	case n < 995:
-		return &locktable.SetSemantics{Version: uint32(g.IntN(3))}
+		return g.term()
 	case n < 999:
 		if g.chance(20) {
 			g.epoch += 1 + uint32(g.IntN(3))
@@ -286,6 +286,22 @@ func (g *generator) command() locktable.Command {
 		}
 	}
 	return nil
+}
+
+// term activates a semantics version or begins a term. In the latter case, it may then prove a revert, and end the
+// grace period early (HF-6.5, HF-6.6, HF-23.10).
+func (g *generator) term() locktable.Command {
+	if g.chance(25) {
+		return &locktable.SetSemantics{Version: uint32(g.IntN(4))}
+	}
+	if g.chance(50) {
+		unknown := &locktable.RenewSession{Principal: mainPrincipal, Session: pick(g, []locktable.SessionID{1 << 20, 1 << 50, 1<<62 + 1})}
+		g.enqueue(g.command(), unknown, g.command(), g.command(), &locktable.EndGrace{Principal: pick(g, operators)})
+	}
+	return &locktable.BeginTerm{
+		TokenFloor:  pick(g, []uint64{0, 1000 * g.index, uint64(locktable.FirstToken(g.epoch)) + 1000*g.index, 1 << 62}),
+		GracePeriod: pick(g, []locktable.Millis{0, 200, 1000}), StartGrace: pick(g, []locktable.GraceCause{locktable.NoGrace, locktable.GraceOfNewCluster}),
+	}
 }
 
 // limits lowers the quotas, or marks memory as full for a few commands (HF-10.6).

@@ -80,7 +80,7 @@ func (p *prediction) classOf(r *locktable.Result, events []locktable.Event) lock
 	switch p.command.(type) { //nolint:gochecksumtype // the other commands are classified below
 	case *locktable.RecordAction:
 		return locktable.ClassAdmin
-	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken:
+	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken, *locktable.EndGrace:
 		return classIf(rejectedAs(locktable.AccessDenied), locktable.ClassDenied, locktable.ClassAdmin)
 	case *locktable.RevokeGrant, *locktable.RevokeSession:
 		return classIf(r.Outcome == locktable.Done, locktable.ClassCleanup, locktable.ClassDenied)

@@ -25,7 +25,7 @@ import (
 // storedEnums are the types of package locktable whose values occur in the log or in the replicated state.
 var storedEnums = []string{
 	"recordKind", "extensionTag", "dedupKind", "backlogKind", "suspension", "Outcome", "Rejection", "EndReason", "CauseCode",
-	"Mode", "DeadlockAction", "PlacementState", "QuotaScope", "Resource",
+	"Mode", "DeadlockAction", "PlacementState", "QuotaScope", "Resource", "GraceCause",
 }
 
 // schema is a set of lines: the fields of the log and of the directory's records, the number of values of each

@@ -80,7 +80,7 @@ var stepKinds = ['Z' + 1]stepKind{
 	'U': {(*world).thaw, 3, ""},
 	'V': {(*world).convert, 20, "ggkprvw"},
 	'W': {(*world).recoverCluster, 1, "b"},
-	'X': {(*world).administer, 1, "t"},
+	'X': {(*world).administer, 2, "fft"},
 	'Y': {(*world).retry, 2, ""},
 }
 

@@ -117,6 +117,10 @@ func quota(s step) *v1.Quota {
 
 // administer takes an action and a token.
 func (w *world) administer(s step) {
+	if s.has(optFlag) {
+		w.changeTerm(s)
+		return
+	}
 	id, now := strings.Repeat(strconv.Itoa(s.at(1)%3), 16), w.table.Time()+1
 	call := &peerv1.Call{Identity: operator(s)}
 	switch s.at(0) % 5 {
@@ -137,6 +141,29 @@ func (w *world) administer(s step) {
 		return
 	}
 	w.call(call)
+}
+
+// changeTerm is administer with the flag. It takes an action (begin a term, end the grace period, renew a session that
+// was lost, or one that was guessed) and, for a term, the cause and length of a grace period.
+func (w *world) changeTerm(s step) {
+	renew := func(number uint64) {
+		request := &v1.RenewSessionRequest{SessionId: uint64(w.table.NthSessionID(number))}
+		w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_RenewSession{RenewSession: request}})
+	}
+	switch s.at(0) % 4 {
+	case 0:
+		w.commitIfPending()
+		w.propose(&locktable.BeginTerm{
+			TokenFloor: w.table.TokenCounter() + 1000, StartGrace: pick(s.at(1), locktable.NoGrace, locktable.GraceAfterLostWrite),
+			GracePeriod: pick[locktable.Millis](s.at(2), 1000, 0, 100),
+		})
+	case 1:
+		w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_EndGracePeriod{EndGracePeriod: &v1.EndGracePeriodRequest{}}})
+	case 2:
+		renew(w.table.TokenCounter() + 1<<20)
+	case 3:
+		renew(1 << 60)
+	}
 }
 
 // The remaining commands have no API message. Nodes build them from the state of the table, as these steps do.

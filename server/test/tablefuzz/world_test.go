@@ -90,6 +90,7 @@ func run(s script, h hooks) (f *failure) {
 	defer w.consumers.close()
 	w.table = locktable.NewWithTuning(w.tuning)
 	w.propose(&locktable.Bootstrap{ClusterID: "fuzz", SessionKey: 1})
+	w.propose(&locktable.BeginTerm{})
 	w.setPolicy(step{item: item{letter: 'P'}})
 	w.commit()
 	for i, st := range s.steps {
@@ -134,7 +135,7 @@ func (w *world) commitIfPending() {
 func (w *world) commit() []locktable.Result {
 	proposals := w.pending
 	w.pending, w.execute = nil, nil
-	entry := logcodec.Entry{Version: w.table.SemanticsVersion(), Stamp: w.stamp}
+	entry := logcodec.Entry{Version: locktable.MaxSemanticsVersion, Stamp: w.stamp}
 	for i := range proposals {
 		w.validate(&proposals[i])
 		entry.Commands = append(entry.Commands, proposals[i].commands...)

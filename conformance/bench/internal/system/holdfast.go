@@ -96,7 +96,7 @@ func (h *Holdfast) addNodes(dir string) {
 	}
 	for i := range replicas {
 		args := []string{"server", "--name", nodeName(i), "--dir", filepath.Join(dir, nodeName(i)),
-			"--client-port", strconv.Itoa(h.clientPort(i)),
+			"--client-port", strconv.Itoa(h.clientPort(i)), "--grace-period=0s",
 			"--bootstrap-expect", strconv.Itoa(replicas), "--join", strings.Join(peers, ",")}
 		if h.Secured {
 			args = append(args, "--tls-dir", h.credentials.path("node"), "--admin-token-file", h.credentials.path("admin.token"))

@@ -51,7 +51,7 @@ class Status:
     redacted: bool
     """Whether the caller lacks the monitor action, so that most fields are empty (HF-15.8)."""
     grace_remaining: float
-    """Seconds until grants resume after a recovery; otherwise 0."""
+    """Seconds until the grace period ends and grants resume; otherwise 0."""
 
 
 @dataclass(frozen=True)

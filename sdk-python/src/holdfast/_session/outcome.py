@@ -261,7 +261,7 @@ def add_blockers(op: Op, e: HoldfastError) -> None:
         "holder": f"{b.name} is held by session {b.session_id} ({b.mode})",
         "tombstone": f"{b.name} is blocked by a lock delay or minimum hold",
         "freeze": f"{b.name} is frozen: {b.reason}",
-        "grace_period": f"{b.name} is blocked by the grace period after a recovery",
+        "grace_period": f"{b.name} is blocked by the cluster's grace period",
         "declaration": f"{op.label} is deferred to avoid a deadlock with session {b.session_id}",
         "waiter": f"{b.name}: session {b.session_id} is ahead in the queue ({b.mode})",
     }.get(b.kind, f"{op.label} is held")

@@ -101,6 +101,7 @@ export class Cluster {
     this.tokens.admin = readFileSync(path.join(this.dir, "admin.token"), "utf8").trim();
     const config = {
       bootstrap_expect: 3,
+      grace_period: "0s",
       join: this.nodes.map(({ port }) => `127.0.0.1:${port + 1}`),
       auth: {
         admin_token_file: "admin.token",

@@ -130,7 +130,7 @@ export function Expiry({ grant }: { grant?: Grant }) {
 }
 
 export function BlockerWho({ step }: { step: WaitStep }) {
-  if (isGracePeriod(step)) return <div>The recovery of the cluster</div>;
+  if (isGracePeriod(step)) return <div>The grace period of the cluster</div>;
   if (isTombstone(step)) return <div>A grant that has ended</div>;
   if (isFreeze(step)) return <Clipped text={`Freeze: ${step.blocker?.reason}`} />;
   return <Who client={step.blocker && { ...step, ...step.blocker }} />;

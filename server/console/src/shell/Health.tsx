@@ -1,4 +1,5 @@
 import type { GetStatusResponse } from "@gen/cluster_pb";
+import { GraceCause } from "@gen/types_pb";
 import { Link, useLocation } from "react-router";
 import { describeError, reasonOf } from "@/api/errors";
 import { paused, useStatus } from "@/api/queries";
@@ -7,6 +8,14 @@ import { Notice } from "@/components/states";
 import { formatDuration } from "@/lib/format";
 import { useLinks } from "@/lib/location";
 import { consoleUrl } from "@/lib/root";
+
+const GRACE_TITLES: Record<GraceCause, string> = {
+  [GraceCause.UNSPECIFIED]: "The cluster is in a grace period",
+  [GraceCause.RECOVERY]: "The cluster was recovered",
+  [GraceCause.NEW_CLUSTER]: "The cluster is new",
+  [GraceCause.LOST_WRITE]: "The cluster may have lost its last write",
+  [GraceCause.REVERT]: "The cluster's data was reverted",
+};
 
 const isOverloaded = (status: GetStatusResponse) => status.members.some((member) => member.health?.overloaded);
 
@@ -65,7 +74,7 @@ export function HealthBanner() {
   return (
     <>
       {status?.graceRemaining && (
-        <Notice tone="warning" title="The cluster was recovered">
+        <Notice tone="warning" title={GRACE_TITLES[status.graceCause]}>
           It grants no locks for another {formatDuration(status.graceRemaining)}, so that earlier holders can time out.
         </Notice>
       )}

@@ -80,6 +80,22 @@ groups:
           summary: 'The nodes run {{ $value }} different versions.'
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastmixedversions
 
+      - alert: HoldfastClockSkew
+        expr: max by (cluster) (abs(holdfast_peer_clock_offset_seconds)) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The clocks of two members differ by {{ $value | humanizeDuration }}.'
+          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastclockskew
+
+      - alert: HoldfastTokensAheadOfClock
+        expr: quantile by (cluster) (0.5, holdfast_token_lead_seconds) > 2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Fencing tokens are {{ $value | humanizeDuration }} ahead of the clock.'
+          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfasttokensaheadofclock
+
       - alert: HoldfastFrequentElections
         expr: max by (cluster) (increase(holdfast_leader_changes_total[15m])) > 5
         for: 5m

@@ -133,6 +133,30 @@ tests:
         eval_time: 15m
         exp_samples: [{labels: '{cluster="failing"}', value: 1}]
 
+  - name: HoldfastClockSkew
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_peer_clock_offset_seconds{cluster="failing", instance="n1", peer="b"}', values: -60x6}
+      - {series: 'holdfast_peer_clock_offset_seconds{cluster="healthy", instance="n1", peer="b"}', values: 0.1x6}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastClockSkew", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
+  - name: HoldfastTokensAheadOfClock
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_token_lead_seconds{cluster="failing", instance="n1"}', values: 3600x6}
+      - {series: 'holdfast_token_lead_seconds{cluster="failing", instance="n2"}', values: 3600x6}
+      - {series: 'holdfast_token_lead_seconds{cluster="failing", instance="n3"}', values: 0x6}
+      - {series: 'holdfast_token_lead_seconds{cluster="healthy", instance="n1"}', values: 3600x6}
+      - {series: 'holdfast_token_lead_seconds{cluster="healthy", instance="n2"}', values: 0x6}
+      - {series: 'holdfast_token_lead_seconds{cluster="healthy", instance="n3"}', values: 0x6}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastTokensAheadOfClock", alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
   - name: HoldfastSnapshotsFailing
     interval: 1m
     input_series:

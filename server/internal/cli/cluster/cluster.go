@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 func newClusterCommand(env *cmdutil.Env) *cobra.Command {
@@ -21,6 +23,7 @@ func newClusterCommand(env *cmdutil.Env) *cobra.Command {
   holdfast cluster transfer`,
 	}
 	cmdutil.HelpOnly(cmd)
+	cmd.AddCommand(newEndGraceCommand(env))
 	cmd.AddCommand(newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env), newRemoveCommand(env), &cobra.Command{
 		Use: "transfer [NODE]", Short: "Transfer leadership, optionally to the node with the given name or ID", Args: cobra.MaximumNArgs(1),
 		Example: `  holdfast cluster transfer
@@ -79,7 +82,8 @@ func printStatus(env *cmdutil.Env, res *holdfastv1.GetStatusResponse) error {
 	w := env.Stdout
 	fmt.Fprintf(w, "cluster %s: %s\n", res.GetCluster().GetClusterId(), formatHealth(res))
 	if grace := res.GetGraceRemaining(); grace != nil {
-		fmt.Fprintf(w, "grace period: the cluster was recovered, and grants no locks for another %s\n", output.Duration(grace))
+		reason := activity.GraceReason(locktable.GraceCause(res.GetGraceCause()))
+		fmt.Fprintf(w, "%s\n  %s\n", output.GracePeriod(reason, grace), activity.EndGraceHint)
 	}
 	if res.GetRedacted() {
 		return printRedactedStatus(env, res)

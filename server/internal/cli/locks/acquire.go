@@ -145,7 +145,9 @@ func runAcquire(ctx context.Context, env *cmdutil.Env, request *holdfastv1.Acqui
 	if err := ctx.Err(); err != nil { // interrupted during the check: there is nothing to withdraw
 		return err
 	}
+	stopNotice := watchForGracePeriod(ctx, env, request)
 	res, err := acquireWithRetry(ctx, env, request)
+	stopNotice()
 	if err != nil {
 		return err
 	}

@@ -280,6 +280,9 @@ func printWaitNotice(ctx context.Context, env *cmdutil.Env, names []string) {
 	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
 		return n.Locks().GetLock(ctx, request)
 	})
+	if printGraceNotice(env, res) {
+		return
+	}
 	if len(names) > 1 && err == nil && output.IsTerminal(env.Stderr) {
 		fmt.Fprintf(env.Stderr, "waiting for %s; 'holdfast waits' shows what blocks them\n", output.Printable(strings.Join(names, " ")))
 	} else if f := res.GetLock().GetFreeze(); f != nil && output.IsTerminal(env.Stderr) {

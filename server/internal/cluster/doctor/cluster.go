@@ -8,6 +8,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
 const (
@@ -148,8 +150,9 @@ func (e *exam) versions() bool {
 func (e *exam) recovery() bool {
 	remaining := e.status.GetGraceRemaining().AsDuration()
 	if remaining > 0 {
-		e.report(Warning, "wait; blocking acquires continue when the grace period ends",
-			"the cluster has been recovered, and grants nothing for another %s", remaining.Round(time.Second))
+		e.report(Warning, "blocking acquires continue when the grace period ends; "+activity.EndGraceHint,
+			"%s, so a grace period blocks all grants for another %s",
+			activity.GraceReason(locktable.GraceCause(e.status.GetGraceCause())), remaining.Round(time.Second))
 	}
 	return remaining > 0
 }

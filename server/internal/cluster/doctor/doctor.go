@@ -65,6 +65,7 @@ var checks = []struct {
 	{"zones", (*exam).zones},
 	{"lag", (*exam).lag},
 	{"versions", (*exam).versions},
+	{"clocks", (*exam).clocks},
 	{"disks", (*exam).disks},
 	{"memory", (*exam).memory},
 	{"load", (*exam).load},

@@ -23,7 +23,7 @@ func addVoter(s *status) *v1.Member {
 	n := len(s.Members)
 	s.Members = append(s.Members, &v1.Member{
 		NodeId: fmt.Sprint("n", n), Zone: fmt.Sprint("z", n), Reachable: true, ServerVersion: "v1", MaxSemanticsVersion: 1,
-		Role: v1.MemberRole_MEMBER_ROLE_FOLLOWER, Kind: v1.MemberKind_MEMBER_KIND_REGULAR,
+		Role: v1.MemberRole_MEMBER_ROLE_FOLLOWER, Kind: v1.MemberKind_MEMBER_KIND_REGULAR, ClockOffset: durationpb.New(0),
 		Health: &v1.MemberHealth{DiskSizeBytes: 10 << 30, DiskAvailableBytes: 5 << 30, CertificateExpireTime: timestamppb.New(now.Add(15 * day))},
 	})
 	return s.Members[n]
@@ -67,7 +67,7 @@ func factsOf(s *status, directory *v1.GetDirectoryResponse) Facts {
 
 func TestHealthyClusterPasses(t *testing.T) {
 	got := Examine(factsOf(healthyStatus(), nil))
-	if want := "quorum members peers zones lag versions disks memory load forecasts security restart backups"; len(got.Findings) > 0 || strings.Join(got.Passed, " ") != want {
+	if want := "quorum members peers zones lag versions clocks disks memory load forecasts security restart backups"; len(got.Findings) > 0 || strings.Join(got.Passed, " ") != want {
 		t.Errorf("got %+v, want no findings and passed checks %s", got, want)
 	}
 }
@@ -110,7 +110,16 @@ var faults = map[string]func(*status){
 	"warning the leader knows of no backup":     func(s *status) { s.Backup.LastBackupAge = nil },
 	"warning the newest backup is 24h":          func(s *status) { s.Backup.LastBackupAge = durationpb.New(day) },
 	"warning the log archive is 1h":             func(s *status) { s.Backup.ArchiveLag = durationpb.New(time.Hour) },
-	"warning the cluster has been recovered":    func(s *status) { s.GraceRemaining = durationpb.New(time.Second) },
+	"warning the cluster was recovered":         func(s *status) { s.GraceRemaining = durationpb.New(time.Second) },
+	"warning the cluster is new": func(s *status) {
+		s.GraceRemaining, s.GraceCause = durationpb.New(time.Second), v1.GraceCause_GRACE_CAUSE_NEW_CLUSTER
+	},
+	"warning the clock of n1 is 8h0m0s ahead": func(s *status) { s.Members[1].ClockOffset = durationpb.New(8 * time.Hour) },
+	"warning fencing tokens are 8h0m0s ahead": func(s *status) { s.TokenLead = durationpb.New(8 * time.Hour) },
+	"warning the clock of n0 is 1h0m0s behind": func(s *status) { // n0 responds, and only its clock is behind the tokens
+		s.TokenLead = durationpb.New(time.Hour)
+		s.Members[1].ClockOffset, s.Members[2].ClockOffset = s.TokenLead, s.TokenLead
+	},
 }
 
 // HF-26.9

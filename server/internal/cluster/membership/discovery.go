@@ -101,6 +101,7 @@ func (d *Discovery) describe(state *discoveryState) *peerv1.DescribeResponse {
 		CandidateIds:    state.candidates,
 
 		SemanticsVersionMax: locktable.MaxSemanticsVersion,
+		ClockMicros:         time.Now().UnixMicro(),
 	}
 }
 

@@ -35,7 +35,8 @@ type Peers struct {
 // peer is a member's last Describe response, which is nil if it has never responded.
 type peer struct {
 	*peerv1.DescribeResponse
-	reachable bool // the last poll succeeded
+	reachable   bool // the last poll succeeded
+	respondedAt time.Time
 }
 
 // NewPeers returns Peers whose clients dial through port.
@@ -169,7 +170,7 @@ func (p *Peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, err err
 		p.known[nodeID] = known
 		return
 	}
-	p.known[nodeID] = peer{DescribeResponse: resp, reachable: true}
+	p.known[nodeID] = peer{DescribeResponse: resp, reachable: true, respondedAt: time.Now()}
 }
 
 // prune deletes the poll results and clients of former members.

@@ -28,7 +28,10 @@ func (m *Manager) pollMembers(ctx context.Context) {
 }
 
 // poll calls Describe on all other members concurrently and records the results.
-func (m *Manager) poll(ctx context.Context) {
+func (m *Manager) poll(ctx context.Context) { m.pollEach(ctx, func() {}) }
+
+// pollEach is poll with a function that is called, concurrently, after each result has been recorded.
+func (m *Manager) pollEach(ctx context.Context, recorded func()) {
 	present := map[string]bool{}
 	var wg sync.WaitGroup
 	for _, member := range m.node.Members() {
@@ -40,6 +43,7 @@ func (m *Manager) poll(ctx context.Context) {
 			resp, err := m.DescribeMember(ctx, member)
 			if err == nil || ctx.Err() == nil { // a cancelled poll does not mean that the member is down
 				m.peers.recordPoll(member.ID, resp, err)
+				recorded()
 			}
 		})
 	}

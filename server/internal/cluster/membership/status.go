@@ -3,6 +3,9 @@ package membership
 import (
 	"context"
 	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -30,6 +33,7 @@ func (m *Manager) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse
 		ClientUrl:           m.config.ClientURL,
 		AppliedIndex:        m.node.AppliedIndex(),
 		SemanticsVersionMax: locktable.MaxSemanticsVersion,
+		ClockMicros:         time.Now().UnixMicro(),
 		ServerVersion:       m.config.Version,
 		Zone:                m.config.Zone,
 		Health:              report.Health,
@@ -93,12 +97,15 @@ func (m *Manager) memberStatus(member raftnode.Member, own Report) *v1.Member {
 		out.ClientUrl, out.Reachable, out.AppliedIndex = m.config.ClientURL, true, m.node.AppliedIndex()
 		out.Standby = own.Standby
 		out.Zone, out.ServerVersion, out.MaxSemanticsVersion = m.config.Zone, m.config.Version, locktable.MaxSemanticsVersion
-		out.Health = own.Health
+		out.Health, out.ClockOffset = own.Health, durationpb.New(0)
 		return out
 	}
 	if known, ok := m.peers.get(member.ID); ok {
 		out.ClientUrl, out.Reachable = known.GetClientUrl(), known.reachable
 		out.Zone, out.ServerVersion, out.MaxSemanticsVersion = known.GetZone(), known.GetServerVersion(), known.GetSemanticsVersionMax()
+		if offset := known.clockOffset(); offset != nil {
+			out.ClockOffset = durationpb.New(*offset)
+		}
 		if known.reachable {
 			out.Standby = known.GetStandby()
 			out.AppliedIndex, out.Health = known.GetAppliedIndex(), known.GetHealth()
@@ -133,7 +140,7 @@ func (m *Manager) Sample(out *metrics.State) {
 			continue
 		}
 		polled, _ := m.peers.get(member.ID)
-		p := metrics.Peer{ID: member.ID, Reachable: polled.reachable}
+		p := metrics.Peer{ID: member.ID, Reachable: polled.reachable, ClockOffset: polled.clockOffset()}
 		// A failed append resets the match index. The index from the last poll is then a lower bound.
 		if match := max(m.node.MatchIndex(member.ID), polled.GetAppliedIndex()); out.Leader && match > 0 {
 			p.Lag = new(last - min(match, last))

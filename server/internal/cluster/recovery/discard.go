@@ -83,7 +83,9 @@ func outlastsRecovery(command locktable.Command) bool {
 	case "open_session", "renew_session", "close_session", "acquire", "release", "convert", "renew", "cancel",
 		"request_release", "revoke_grant", "revoke_session": // a recovery ends all sessions
 		return false
-	case "set_limits", "set_semantics", "set_memory_full", "record_action", "reconcile": // nodes propose these themselves
+	case "set_limits", "set_semantics", "set_memory_full", "record_action", "reconcile", "begin_term": // nodes propose these themselves
+		return false
+	case "end_grace": // a recovery has its own grace period
 		return false
 	}
 	return true

@@ -68,6 +68,8 @@ func (n *Node) Start() error {
 		p.cmd.Args[0] = "holdfast"
 	}
 	p.cmd.Env = n.env
+	// A variable, unlike a flag, is ignored by an older binary, and the caller's settings override it.
+	p.cmd.Env = append([]string{"HOLDFAST_GRACE_PERIOD=0s"}, p.cmd.Environ()...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	if n.echo != nil {
 		p.cmd.Stdout = io.MultiWriter(log, &prefixWriter{w: n.echo, prefix: n.Name + " | "})

@@ -66,7 +66,7 @@ func (d *Deriver) classify(c locktable.Command, result *locktable.Result) (categ
 		return Denials, true
 	}
 	failed := result.Outcome == locktable.Rejected || locktable.IsRefusal(c, result)
-	switch c.(type) {
+	switch c := c.(type) {
 	case *locktable.Acquire, *locktable.Convert:
 		ok = failed
 	case *locktable.Release:
@@ -81,8 +81,10 @@ func (d *Deriver) classify(c locktable.Command, result *locktable.Result) (categ
 		}
 		return Admin, true
 	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken, *locktable.RecordAction, *locktable.Bootstrap,
-		*locktable.SetLimits, *locktable.SetSemantics, *locktable.Recover, *locktable.SetMemoryFull:
+		*locktable.SetLimits, *locktable.SetSemantics, *locktable.Recover, *locktable.SetMemoryFull, *locktable.EndGrace:
 		return Admin, true
+	case *locktable.BeginTerm:
+		return Admin, c.StartGrace != locktable.NoGrace && c.GracePeriod > 0
 	case *locktable.EnableSharding, *locktable.AttachDirectory, *locktable.SetPlacement, *locktable.Reconcile, *locktable.SyncTokens:
 		return Admin, !failed // the directory retries these until they succeed
 	case *locktable.UpdateDirectory, *locktable.ImportTombstones, *locktable.SetCapacity:
@@ -161,6 +163,10 @@ func (d *Deriver) describeCommand(r *Record, command locktable.Command, result *
 		})
 	case *locktable.SetSemantics:
 		r.Action, r.Details = "cluster.set_semantics", Details(object{"version": c.Version})
+	case *locktable.BeginTerm:
+		r.Action, r.Details = "cluster.start_grace", Details(object{"cause": c.StartGrace.String(), "grace_ms": c.GracePeriod})
+	case *locktable.EndGrace:
+		r.Action, r.Details = "cluster.end_grace", Details(object{"remaining_ms": result.TTL})
 	case *locktable.Recover:
 		r.Action, r.Details = "cluster.recover", Details(object{"epoch": c.Epoch})
 	case *locktable.SetMemoryFull:

@@ -13,14 +13,34 @@ const (
 
 // suspensionReasons explain the outcome Suspended (HF-4.14).
 var suspensionReasons = map[locktable.CauseCode]string{
-	locktable.SuspendedByFreeze:      "frozen by an operator",
-	locktable.SuspendedByMove:        MoveReason,
-	locktable.SuspendedByGracePeriod: "no locks are granted during the grace period after a recovery",
-	locktable.SuspendedByTombstone:   "blocked after a recovery or a move, because an earlier holder may still be running",
+	locktable.SuspendedByFreeze:    "frozen by an operator",
+	locktable.SuspendedByMove:      MoveReason,
+	locktable.SuspendedByTombstone: "blocked after a recovery or a move, because an earlier holder may still be running",
+}
+
+// EndGraceHint names the command that ends a grace period (HF-23.10).
+const EndGraceHint = "if no client still holds a lock from before, end it with: holdfast cluster end-grace"
+
+// GraceReason explains a grace period. The lock table stores no cause for a recovery.
+func GraceReason(cause locktable.GraceCause) string {
+	//exhaustive:enforce
+	switch cause {
+	case locktable.GraceOfNewCluster:
+		return "the cluster is new"
+	case locktable.GraceAfterLostWrite:
+		return "the cluster may have lost its last write"
+	case locktable.GraceAfterRevert:
+		return "the cluster's data was reverted to an older copy"
+	case locktable.NoGrace, locktable.GraceAfterRecovery:
+	}
+	return "the cluster was recovered"
 }
 
 // OutcomeReason explains the outcome of a request. detail is the operator's reason, if any.
 func OutcomeReason(outcome locktable.Outcome, ended locktable.EndReason, detail string, cause *locktable.Cause) string {
+	if outcome == locktable.Suspended && cause.Code == locktable.SuspendedByGracePeriod {
+		return "no locks are granted during the grace period, because " + GraceReason(locktable.GraceCause(cause.Numbers[1])) + "; " + EndGraceHint
+	}
 	if outcome == locktable.Suspended && detail != "" {
 		return suspensionReasons[cause.Code] + ": " + detail
 	}

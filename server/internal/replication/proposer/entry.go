@@ -11,7 +11,8 @@ type entry struct {
 	Entry
 	proposedAt time.Time
 	parts      []entryPart
-	failed     bool // its calls have been failed, though it may still be applied
+	opening    *Batch // the Proposer.opening that the entry starts with, if any
+	failed     bool   // its calls have been failed, though it may still be applied
 
 	bytes       int
 	maxBytes    int
@@ -22,6 +23,18 @@ type entry struct {
 type entryPart struct {
 	call      *call
 	offset, n int // offset and length in Entry.Commands
+}
+
+// addOpening starts an empty entry with the commands that open a term. opening may be nil.
+func (e *entry) addOpening(opening *Batch) {
+	if opening == nil {
+		return
+	}
+	e.opening, e.Commands = opening, append(e.Commands, opening.Commands...)
+	e.maxCommands += len(opening.Commands)
+	for _, c := range opening.Commands {
+		e.Version = max(e.Version, c.MinVersion())
+	}
 }
 
 // fits reports whether all remaining commands of c fit into the entry.

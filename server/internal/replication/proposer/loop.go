@@ -27,6 +27,7 @@ func (p *Proposer) run() {
 	defer timer.Stop()
 	for {
 		p.startTerm()
+		p.openTerm()
 		p.checkIdle()
 		p.resolveUndecided()
 		e, wait := p.nextEntry(time.Now())
@@ -67,6 +68,25 @@ func (p *Proposer) startTerm() {
 		p.lastProposedAt = time.Now() // the first tick is due one interval from now
 		p.appliedTime, p.version = current.time, current.version
 		p.clock.reset(p.cfg.Now(), current.time, grace)
+		p.needsOpening = true
+	}
+}
+
+// openTerm obtains the commands that must precede all others.
+func (p *Proposer) openTerm() {
+	p.mu.Lock()
+	needed, version := p.termStarted && p.needsOpening, p.version
+	p.needsOpening = p.needsOpening && !needed
+	p.mu.Unlock()
+	if !needed {
+		return
+	}
+	opening := Batch{Commands: p.cfg.OpenTerm(version)}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.opening = nil
+	if len(opening.Commands) > 0 {
+		p.opening, p.forceEntry = &opening, true
 	}
 }
 
@@ -96,7 +116,7 @@ func (p *Proposer) checkIdle() {
 	}
 	current := p.readTable()
 	p.mu.Lock()
-	p.idle = !current.hasDeadline && !p.backlog
+	p.idle = !current.hasDeadline && !p.backlog && p.opening == nil
 	p.mu.Unlock()
 }
 
@@ -161,7 +181,7 @@ func (p *Proposer) untilTick(now time.Time) time.Duration {
 func (p *Proposer) nextEntry(now time.Time) (*entry, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.termStarted || p.stalled || !p.canPropose() {
+	if !p.termStarted || p.needsOpening || p.stalled || !p.canPropose() {
 		return nil, never
 	}
 	wait := p.untilTick(now)
@@ -180,6 +200,7 @@ func (p *Proposer) nextEntry(now time.Time) (*entry, time.Duration) {
 	e := &entry{proposedAt: now, maxBytes: p.cfg.MaxEntryBytes, maxCommands: p.cfg.MaxEntryCommands}
 	e.Proposal, e.Version = p.lastProposalID, p.version
 	e.Commands = make([]locktable.Command, 0, min(p.queue.commands, e.maxCommands))
+	e.addOpening(p.opening)
 	p.queue.fill(e)
 	p.tokens.charge(now, e.Commands)
 	p.inFlight = append(p.inFlight, e)
@@ -189,7 +210,7 @@ func (p *Proposer) nextEntry(now time.Time) (*entry, time.Duration) {
 	p.forceEntry, p.idle, p.lastProposedAt = false, false, now
 	p.stats.Entries++
 	p.stats.Commands += uint64(len(e.Commands))
-	if len(e.parts) == 0 {
+	if len(e.parts) == 0 && e.opening == nil {
 		p.stats.Ticks++
 	}
 	e.Stamp = p.clock.stamp(p.cfg.Now())

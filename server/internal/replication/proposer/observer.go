@@ -19,12 +19,13 @@ func (p *Proposer) Applied(a *journal.Entry) {
 	p.appliedTime = a.Effects.Time
 	p.backlog = a.Effects.Backlog
 	p.forceEntry = p.forceEntry || p.backlog
+	e := p.findInFlight(a.Proposal)
 	for i, c := range a.Commands {
-		if set, ok := c.(*locktable.SetSemantics); ok && a.Effects.Results[i].Outcome == locktable.Done {
+		if set, ok := c.(*locktable.SetSemantics); ok && a.Effects.Results[i].Outcome == locktable.Done && set.Version > p.version {
 			p.version = set.Version
+			p.needsOpening = p.needsOpening || e == nil || e.opening == nil
 		}
 	}
-	e := p.findInFlight(a.Proposal)
 	if e == nil {
 		p.mu.Unlock()
 		return
@@ -36,6 +37,9 @@ func (p *Proposer) Applied(a *journal.Entry) {
 	}
 	p.removeInFlight(e)
 	p.commitLatency = time.Since(e.proposedAt)
+	if e.opening == p.opening {
+		p.opening = nil
+	}
 	ready := e.parts[:0]
 	for _, part := range e.parts {
 		part.call.response.ProposedAt = e.proposedAt

@@ -73,6 +73,11 @@ type Config struct {
 	BlockedAcquireLinger time.Duration // max batching delay for blocked acquires (default: 5ms)
 	StallTimeout         time.Duration // time in flight that indicates quorum loss (default: 2s)
 
+	// OpenTerm is called before the first entry of a term, and after an entry of the term has activated a semantics
+	// version. It may block. Its commands lead every entry until one is applied, so they must be idempotent, and
+	// they raise those entries to the version that they need (HF-6.5).
+	OpenTerm func(version uint32) []locktable.Command
+
 	Now func() time.Duration // monotonic clock (default: time since New)
 }
 
@@ -87,6 +92,9 @@ func (c Config) withDefaults() Config {
 	c.RenewalLinger = cmp.Or(c.RenewalLinger, 50*time.Millisecond)
 	c.BlockedAcquireLinger = cmp.Or(c.BlockedAcquireLinger, 5*time.Millisecond)
 	c.StallTimeout = cmp.Or(c.StallTimeout, 2*time.Second)
+	if c.OpenTerm == nil {
+		c.OpenTerm = func(uint32) []locktable.Command { return nil }
+	}
 	if c.Now == nil {
 		start := time.Now()
 		c.Now = func() time.Duration { return time.Since(start) }
@@ -97,7 +105,7 @@ func (c Config) withDefaults() Config {
 // Proposer writes commands to the Raft log. It must see each applied entry before the consumers that
 // deliver events. It is safe for concurrent use.
 //
-// Lock order: mu is never held while calling Log.View, Log.Propose or Batch.OnApplied.
+// Lock order: mu is never held while calling Log.View, Log.Propose, Config.OpenTerm or Batch.OnApplied.
 type Proposer struct {
 	journal.NopConsumer
 
@@ -121,6 +129,8 @@ type Proposer struct {
 	clock          clock
 	appliedTime    locktable.Millis // cluster time of the last applied entry
 	version        uint32           // active semantics version
+	needsOpening   bool             // nothing may be proposed before OpenTerm has been called
+	opening        *Batch           // its result, until that is applied; nil if it had no commands
 	backlog        bool             // the table deferred work to the next entry (HF-2.3a)
 	forceEntry     bool             // propose an entry now, even an empty one
 	idle           bool             // ticks are suspended; see checkIdle

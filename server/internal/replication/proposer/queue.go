@@ -89,7 +89,8 @@ func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
 	case *locktable.RequestRelease, *locktable.ClearTombstone, *locktable.Freeze, *locktable.Thaw:
 		return immediate, false
 	case *locktable.OpenSession, *locktable.CloseSession, *locktable.Release, *locktable.Convert, *locktable.CreateToken,
-		*locktable.Renew, *locktable.Cancel, *locktable.Bootstrap, *locktable.SetSemantics, *locktable.Recover:
+		*locktable.Renew, *locktable.Cancel, *locktable.Bootstrap, *locktable.SetSemantics, *locktable.Recover,
+		*locktable.BeginTerm, *locktable.EndGrace:
 		return immediate, false
 	}
 	panic(fmt.Sprintf("proposer: unclassified command %T", command))

@@ -8,8 +8,8 @@ import (
 
 const tokenInterval = time.Second / locktable.MaxTokenRate
 
-// tokenPacer keeps the fencing token counter behind the wall clock, however fast the hardware is (HF-6.2).
-// An acquire or conversion uses at most one token, so it is enough to space out the entries that carry them.
+// tokenPacer keeps the token and session counters behind the wall clock, however fast the hardware is (HF-6.2).
+// A command uses at most one token and one session number, so it is enough to space out the entries that carry them.
 // An entry is delayed by at most tokenInterval for each command of the previous one.
 type tokenPacer struct {
 	paidAt time.Time // when the commands proposed so far are within the rate again
@@ -23,8 +23,8 @@ func (p *tokenPacer) delay(now time.Time) time.Duration {
 func (p *tokenPacer) charge(now time.Time, commands []locktable.Command) {
 	var cost time.Duration
 	for _, command := range commands {
-		switch command.(type) { //nolint:gochecksumtype // only these commands of clients use tokens
-		case *locktable.Acquire, *locktable.Convert:
+		switch command.(type) { //nolint:gochecksumtype // only these commands of clients advance a counter
+		case *locktable.Acquire, *locktable.Convert, *locktable.OpenSession:
 			cost += tokenInterval
 		}
 	}

@@ -93,13 +93,16 @@ func (n *Node) ensureBootstrapped() bool {
 	if bootstrapped {
 		return true
 	}
-	now := time.Now()
-	floor, ok := locktable.BootstrapFloor(now.UnixMicro())
-	if !ok {
-		n.log.Warn("the clock is wrong, so fencing tokens start at their minimum and may be below those of an earlier cluster", "clock", now)
-	}
+	floor, _ := locktable.BootstrapFloor(time.Now().UnixMicro())
 	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey(), TokenFloor: floor}
-	err := n.Propose(logcodec.Entry{Version: first.MinVersion(), Commands: []locktable.Command{first}}).Err()
+	entry := logcodec.Entry{Commands: []locktable.Command{first}}
+	if n.firstCommands != nil {
+		entry.Commands = n.firstCommands(first)
+	}
+	for _, c := range entry.Commands {
+		entry.Version = max(entry.Version, c.MinVersion())
+	}
+	err := n.Propose(entry).Err()
 	if err != nil {
 		n.log.Warn("failed to commit the bootstrap command", "error", err)
 	}

@@ -43,6 +43,9 @@ type Config struct {
 	Streams transport.Streams
 	// Bootstrap creates a single-node cluster, unless the directory already belongs to a cluster.
 	Bootstrap bool
+	// FirstCommands returns the commands of a cluster's first entry. It may block, and may be called before Open
+	// returns. By default, the entry has only the given command, with this node's clock as the token floor.
+	FirstCommands func(*locktable.Bootstrap) []locktable.Command
 	// ClusterID and NodeID, if set, must match the directory.
 	ClusterID string
 	NodeID    string
@@ -98,6 +101,7 @@ type Node struct {
 	leaderChanged  notifier
 	reloadMu       sync.Mutex // serializes changes to Raft's configuration
 	observer       Observer
+	firstCommands  func(*locktable.Bootstrap) []locktable.Command
 	trigger        snapshotTrigger
 	proposals      chan *Future
 	leadershipCh   chan bool
@@ -137,6 +141,7 @@ func newNode(cfg Config) *Node {
 		timing:         cfg.Timing.orDefault(),
 		log:            cfg.Logger,
 		observer:       cfg.Observer,
+		firstCommands:  cfg.FirstCommands,
 		metrics:        newMetrics(),
 		proposals:      make(chan *Future, maxQueuedProposals),
 		leadershipCh:   make(chan bool, leadershipBuffer),

@@ -49,6 +49,8 @@ func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error)
 		command, err = freezeCommand(c.Freeze, sender)
 	case *peerv1.Call_Thaw:
 		command, err = thawCommand(c.Thaw, sender)
+	case *peerv1.Call_EndGracePeriod:
+		command = &locktable.EndGrace{Principal: sender.Principal, Groups: sender.Groups}
 	case *peerv1.Call_SetPolicy:
 		command, err = setPolicyCommand(c.SetPolicy, sender)
 	case *peerv1.Call_CreateToken:

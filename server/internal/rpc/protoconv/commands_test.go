@@ -107,6 +107,8 @@ func TestEveryCallHasCommandAndReply(t *testing.T) {
 		"set_policy":      `{"policy":{}}`,
 		"create_token":    `{"id":"0123456789abcdef","name":"billing","hash":"` + strings.Repeat("A", 43) + `"}`,
 		"revoke_token":    `{"id":"0123456789abcdef"}`,
+
+		"end_grace_period": `{}`,
 	}
 	forEachCase(t, &peerv1.Call{}, "call", examples, func(t *testing.T, want string, call *peerv1.Call) {
 		if want == "abandon" {

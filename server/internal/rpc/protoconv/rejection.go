@@ -103,7 +103,9 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 	case locktable.InvalidEpoch:
 		return apierror.Invalid("epoch", "must be greater than the current epoch", fmt.Sprintf("from 1 to %d", uint32(locktable.MaxEpoch)))
 	case locktable.InvalidVersion:
-		return apierror.Invalid("version", "unsupported semantics version", "")
+		detail := apierror.Invalid("version", "unsupported semantics version", "")
+		detail.Hint = "the request had no effect; it works once every member has been upgraded and is reachable"
+		return detail
 	case locktable.AccessDenied:
 		return accessDeniedError(a)
 	case locktable.NotFrozen:

@@ -36,6 +36,8 @@ func deniedOperation(a Applied) string {
 		return "clear this tombstone, which requires the revoke action on all of its names"
 	case *locktable.Freeze, *locktable.Thaw:
 		return c.Kind() + " this prefix, which requires the revoke action on it"
+	case *locktable.EndGrace:
+		return "end the grace period, which requires the admin action"
 	case *locktable.RevokeSession:
 		return fmt.Sprintf("revoke session %d, or the session does not exist", c.Session)
 	}

@@ -82,6 +82,8 @@ func Reply(call *peerv1.Call, applied []Applied, cluster *v1.ClusterRef) *peerv1
 		reply.Reply = &peerv1.Reply_Freeze{Freeze: &v1.FreezeResponse{Stamp: a.stamp(), Cluster: cluster}}
 	case *peerv1.Call_Thaw:
 		reply.Reply = &peerv1.Reply_Thaw{Thaw: &v1.ThawResponse{Stamp: a.stamp(), Cluster: cluster}}
+	case *peerv1.Call_EndGracePeriod:
+		reply.Reply = &peerv1.Reply_EndGracePeriod{EndGracePeriod: &v1.EndGracePeriodResponse{Skipped: toDuration(a.TTL)}}
 	case *peerv1.Call_SetPolicy:
 		reply.Reply = &peerv1.Reply_SetPolicy{SetPolicy: &v1.SetPolicyResponse{Revision: a.Revision}}
 	case *peerv1.Call_CreateToken:

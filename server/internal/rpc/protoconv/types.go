@@ -171,6 +171,9 @@ func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
 		if b.ForMove {
 			backing[i].Reason = activity.MoveReason
 		}
+		if b.Kind == locktable.GracePeriod {
+			backing[i].Reason = activity.GraceReason(b.Grace)
+		}
 		if b.Remaining > 0 {
 			backing[i].ExpiresIn = toDuration(b.Remaining)
 		}

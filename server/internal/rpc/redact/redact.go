@@ -221,6 +221,7 @@ func Status(full *v1.GetStatusResponse) *v1.GetStatusResponse {
 		Healthy:  full.GetHealthy(),
 
 		GraceRemaining: full.GetGraceRemaining(),
+		GraceCause:     full.GetGraceCause(),
 	}
 	for _, m := range full.GetMembers() {
 		status.Members = append(status.Members, &v1.Member{

@@ -22,6 +22,7 @@ type State struct {
 	Freezes                   int
 	Epoch                     uint32
 	GraceRemaining            time.Duration
+	TokenLead                 time.Duration
 	MemoryFull                bool
 	Leader                    bool
 	HasLeader                 bool
@@ -61,9 +62,10 @@ type State struct {
 
 // Peer is this node's view of another member.
 type Peer struct {
-	ID        string
-	Reachable bool
-	Lag       *uint64 // entries; nil unless this node is the leader and has heard from the member
+	ID          string
+	Reachable   bool
+	Lag         *uint64        // entries; nil unless this node is the leader and has heard from the member
+	ClockOffset *time.Duration // nil if it is unknown
 }
 
 // Metrics holds one node's collectors in a private registry. It is safe for concurrent use.

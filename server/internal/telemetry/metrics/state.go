@@ -9,6 +9,8 @@ var (
 		"Whether another member responded to this node's last poll (1 or 0).", []string{"peer"}, nil)
 	replicationLag = prometheus.NewDesc("holdfast_replication_lag_entries",
 		"Number of entries in the leader's log that another member has not acknowledged.", []string{"peer"}, nil)
+	peerClockOffset = prometheus.NewDesc("holdfast_peer_clock_offset_seconds",
+		"Time by which another member's wall clock is ahead of this node's.", []string{"peer"}, nil)
 	suspectedDeadlocks = prometheus.NewDesc("holdfast_suspected_deadlocks",
 		"Number of long-lived cycles of one or several sessions that wait for each other's grants. 0 on followers.", []string{"sessions"}, nil)
 )
@@ -43,8 +45,10 @@ func newStateCollector(state func() State) *stateCollector {
 		func(s *State) float64 { return boolToFloat(s.MemoryFull) })
 	add(gaugeType, "epoch", "Epoch of the node's cluster, which every recovery raises.",
 		func(s *State) float64 { return float64(s.Epoch) })
-	add(gaugeType, "recovery_grace_seconds", "Time until grants resume after a recovery.",
+	add(gaugeType, "recovery_grace_seconds", "Time until the grace period ends and grants resume.",
 		func(s *State) float64 { return s.GraceRemaining.Seconds() })
+	add(gaugeType, "token_lead_seconds", "Time until this node's wall clock reaches the fencing token counter.",
+		func(s *State) float64 { return s.TokenLead.Seconds() })
 	add(gaugeType, "leader", "Whether this node is the leader (1 or 0).",
 		func(s *State) float64 { return boolToFloat(s.Leader) })
 	add(gaugeType, "has_leader", "Whether this node knows the current leader (1 or 0).",
@@ -114,6 +118,7 @@ func (c *stateCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- clusterInfo
 	out <- peerReachable
 	out <- replicationLag
+	out <- peerClockOffset
 	out <- suspectedDeadlocks
 	for _, m := range c.metrics {
 		out <- m.desc
@@ -128,6 +133,9 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(suspectedDeadlocks, prometheus.GaugeValue, float64(state.SuspectedBetweenSessions), "several")
 	for _, p := range state.Peers {
 		out <- prometheus.MustNewConstMetric(peerReachable, prometheus.GaugeValue, boolToFloat(p.Reachable), p.ID)
+		if p.ClockOffset != nil {
+			out <- prometheus.MustNewConstMetric(peerClockOffset, prometheus.GaugeValue, p.ClockOffset.Seconds(), p.ID)
+		}
 		if p.Lag != nil {
 			out <- prometheus.MustNewConstMetric(replicationLag, prometheus.GaugeValue, float64(*p.Lag), p.ID)
 		}

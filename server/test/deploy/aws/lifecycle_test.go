@@ -89,6 +89,7 @@ func (l *lifecycle) firstBoot() {
 	l.putSecret("ca", "holdfast-ca/ca.key holdfast-ca/ca.crt")
 	l.putSecret("admin-token", "admin.token")
 	l.waitUntilReady()
+	l.holdfast("cluster end-grace")
 	l.holdfast("acquire long-held --ttl 1h")
 	n1 := l.instances["n1"]
 	wantText(l.t, n1.shell("source /opt/holdfast/env; holdfast cluster status -o json"), region+"c")

@@ -100,6 +100,7 @@ func checkServiceLifecycle(t *testing.T, m machine, manager packageManager) {
 
 	m.Script(t, `echo 'bootstrap: true' >> /etc/holdfast/holdfast.yaml; systemctl enable --now holdfast`)
 	awaitReady()
+	sandbox.EndGrace(t, holdfast)
 	sandbox.Acquire(t, holdfast, "job")
 	checkHardening(t, m)
 
@@ -161,5 +162,7 @@ func checkExampleCluster(t *testing.T, m machine) {
 	m.network.Curl().Await(t, "", "--cacert", m.root+"/etc/holdfast/tls/ca.crt", "https://127.0.0.1:7482/readyz")
 	holdfast := m.With("holdfast", "--endpoints=https://127.0.0.1:7480", "--cacert=/etc/holdfast/tls/ca.crt")
 	holdfast.Refuse(t, "exit status 77", "acquire", "job", "--timeout=2m")
-	sandbox.Acquire(t, holdfast.With("--auth-token-file=/etc/holdfast/admin.token"), "job")
+	admin := holdfast.With("--auth-token-file=/etc/holdfast/admin.token")
+	sandbox.EndGrace(t, admin)
+	sandbox.Acquire(t, admin, "job")
 }

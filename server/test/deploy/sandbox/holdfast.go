@@ -26,6 +26,12 @@ func Acquire(t *testing.T, holdfast Shell, name string) Grant {
 	return Grant{Ref: res.Ref, Token: res.Grant.Token}
 }
 
+// EndGrace lets a new cluster grant locks.
+func EndGrace(t *testing.T, holdfast Shell) {
+	t.Helper()
+	holdfast.Run(t, "cluster", "end-grace", "--timeout=2m")
+}
+
 // ExpectHeld requires that another client cannot acquire a lock.
 func ExpectHeld(t *testing.T, holdfast Shell, name string) {
 	t.Helper()
@@ -42,6 +48,7 @@ func UseBinary(t *testing.T, path, arch string) Network {
 	holdfast.Start(t, "server", "--bootstrap", "--dir", t.TempDir())
 	network.Curl().Await(t, "", "http://127.0.0.1:7482/readyz")
 
+	EndGrace(t, holdfast)
 	grant := Acquire(t, holdfast, "smoke")
 	ExpectHeld(t, holdfast, "smoke")
 	holdfast.Run(t, "release", grant.Ref, "--timeout=2m")

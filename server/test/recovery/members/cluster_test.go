@@ -95,6 +95,7 @@ func (n *node) launch() {
 	check(n.c.t, err)
 	defer log.Close()
 	cmd := exec.Command(n.binary, slices.Concat(n.c.args, n.args, []string{"--dir", n.dir, "--name", n.name, "--client-port", fmt.Sprint(n.port)})...)
+	cmd.Env = append(cmd.Environ(), "HOLDFAST_GRACE_PERIOD=0s") // an earlier release has no such flag
 	cmd.Stderr, cmd.SysProcAttr = log, &syscall.SysProcAttr{}
 	devcluster.DieWithParent(cmd.SysProcAttr)
 	check(n.c.t, cmd.Start())

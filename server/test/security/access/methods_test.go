@@ -82,6 +82,7 @@ var methodCases = map[string]methodCase{
 	"ClusterService/AddMember":          {allowed: "operate", request: `{"nodeId":"$third","peerAddress":"$address"}`},
 	"ClusterService/PromoteMember":      {allowed: "operate", request: `{"nodeId":"$third"}`},
 	"ClusterService/TransferLeadership": {allowed: "operate", request: `{"nodeId":"$third"}`, harmless: `{"nodeId":"n1"}`},
+	"ClusterService/EndGracePeriod":     {allowed: "admin"},
 	"ClusterService/PromoteStandby":     {allowed: "admin", fails: connect.CodeInvalidArgument},
 	"ClusterService/RemoveMember": {
 		allowed: "operate", request: `{"nodeId":"$third"}`, harmless: `{"nodeId":"absent"}`, fails: connect.CodeInvalidArgument,

@@ -284,9 +284,13 @@ type GetStatusResponse struct {
 	// True if the caller lacks the `monitor` action. The response then describes only the leader, the
 	// health of the cluster and the members' roles and client URLs (HF-15.8).
 	Redacted bool `protobuf:"varint,20,opt,name=redacted,proto3" json:"redacted,omitempty"`
-	// Cluster time until the grace period after a recovery ends. Nothing is granted until then. Unset
+	// Cluster time until the grace period ends. Nothing is granted until then. Unset
 	// if there is no grace period (HF-23.3).
 	GraceRemaining *durationpb.Duration `protobuf:"bytes,23,opt,name=grace_remaining,json=graceRemaining,proto3" json:"grace_remaining,omitempty"`
+	// Reason for the grace period, if there is one.
+	GraceCause GraceCause `protobuf:"varint,60,opt,name=grace_cause,json=graceCause,proto3,enum=holdfast.v1.GraceCause" json:"grace_cause,omitempty"`
+	// Time until the responding node's clock reaches the fencing token counter. Unset if it has (HF-6.5).
+	TokenLead *durationpb.Duration `protobuf:"bytes,61,opt,name=token_lead,json=tokenLead,proto3" json:"token_lead,omitempty"`
 	// State of scheduled backups, as reported by the leader. Absent if the leader is unknown or
 	// unreachable.
 	Backup        *BackupStatus `protobuf:"bytes,40,opt,name=backup,proto3" json:"backup,omitempty"`
@@ -457,9 +461,106 @@ func (x *GetStatusResponse) GetGraceRemaining() *durationpb.Duration {
 	return nil
 }
 
+func (x *GetStatusResponse) GetGraceCause() GraceCause {
+	if x != nil {
+		return x.GraceCause
+	}
+	return GraceCause_GRACE_CAUSE_UNSPECIFIED
+}
+
+func (x *GetStatusResponse) GetTokenLead() *durationpb.Duration {
+	if x != nil {
+		return x.TokenLead
+	}
+	return nil
+}
+
 func (x *GetStatusResponse) GetBackup() *BackupStatus {
 	if x != nil {
 		return x.Backup
+	}
+	return nil
+}
+
+// EndGracePeriodRequest has no parameters.
+type EndGracePeriodRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndGracePeriodRequest) Reset() {
+	*x = EndGracePeriodRequest{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndGracePeriodRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndGracePeriodRequest) ProtoMessage() {}
+
+func (x *EndGracePeriodRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndGracePeriodRequest.ProtoReflect.Descriptor instead.
+func (*EndGracePeriodRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{2}
+}
+
+// EndGracePeriodResponse confirms that the cluster is not in a grace period.
+type EndGracePeriodResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Time that was left of the grace period; 0 if there was none.
+	Skipped       *durationpb.Duration `protobuf:"bytes,1,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndGracePeriodResponse) Reset() {
+	*x = EndGracePeriodResponse{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndGracePeriodResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndGracePeriodResponse) ProtoMessage() {}
+
+func (x *EndGracePeriodResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndGracePeriodResponse.ProtoReflect.Descriptor instead.
+func (*EndGracePeriodResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EndGracePeriodResponse) GetSkipped() *durationpb.Duration {
+	if x != nil {
+		return x.Skipped
 	}
 	return nil
 }
@@ -493,7 +594,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[2]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -505,7 +606,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[2]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -518,7 +619,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BackupStatus) GetStore() string {
@@ -593,7 +694,7 @@ type DiagnoseRequest struct {
 
 func (x *DiagnoseRequest) Reset() {
 	*x = DiagnoseRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +706,7 @@ func (x *DiagnoseRequest) String() string {
 func (*DiagnoseRequest) ProtoMessage() {}
 
 func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[3]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +719,7 @@ func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
 func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 // DiagnoseResponse is one node's diagnosis of the cluster.
@@ -639,7 +740,7 @@ type DiagnoseResponse struct {
 
 func (x *DiagnoseResponse) Reset() {
 	*x = DiagnoseResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +752,7 @@ func (x *DiagnoseResponse) String() string {
 func (*DiagnoseResponse) ProtoMessage() {}
 
 func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[4]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +765,7 @@ func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
 func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DiagnoseResponse) GetCluster() *ClusterRef {
@@ -712,7 +813,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -724,7 +825,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[5]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -737,7 +838,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Finding) GetCheck() string {
@@ -779,7 +880,7 @@ type AwaitLeaderRequest struct {
 
 func (x *AwaitLeaderRequest) Reset() {
 	*x = AwaitLeaderRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +892,7 @@ func (x *AwaitLeaderRequest) String() string {
 func (*AwaitLeaderRequest) ProtoMessage() {}
 
 func (x *AwaitLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[6]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +905,7 @@ func (x *AwaitLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitLeaderRequest.ProtoReflect.Descriptor instead.
 func (*AwaitLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AwaitLeaderRequest) GetAfterTerm() uint64 {
@@ -825,7 +926,7 @@ type AwaitLeaderResponse struct {
 
 func (x *AwaitLeaderResponse) Reset() {
 	*x = AwaitLeaderResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +938,7 @@ func (x *AwaitLeaderResponse) String() string {
 func (*AwaitLeaderResponse) ProtoMessage() {}
 
 func (x *AwaitLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[7]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +951,7 @@ func (x *AwaitLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitLeaderResponse.ProtoReflect.Descriptor instead.
 func (*AwaitLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AwaitLeaderResponse) GetCluster() *ClusterRef {
@@ -893,14 +994,17 @@ type Member struct {
 	// Highest semantics version that the member supports (HF-10.7); 0 if it has never been reached.
 	MaxSemanticsVersion uint32 `protobuf:"varint,12,opt,name=max_semantics_version,json=maxSemanticsVersion,proto3" json:"max_semantics_version,omitempty"`
 	// Condition of the member; unset if it could not be reached.
-	Health        *MemberHealth `protobuf:"bytes,13,opt,name=health,proto3" json:"health,omitempty"`
+	Health *MemberHealth `protobuf:"bytes,13,opt,name=health,proto3" json:"health,omitempty"`
+	// Time by which the member's clock is ahead of the responding node's, or behind it if negative. It is too
+	// low by the network delay. Unset if the member could not be reached or does not report its clock.
+	ClockOffset   *durationpb.Duration `protobuf:"bytes,60,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1016,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[8]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1029,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Member) GetNodeId() string {
@@ -1026,6 +1130,13 @@ func (x *Member) GetHealth() *MemberHealth {
 	return nil
 }
 
+func (x *Member) GetClockOffset() *durationpb.Duration {
+	if x != nil {
+		return x.ClockOffset
+	}
+	return nil
+}
+
 // MemberHealth is a node's report on its own condition.
 type MemberHealth struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1056,7 +1167,7 @@ type MemberHealth struct {
 
 func (x *MemberHealth) Reset() {
 	*x = MemberHealth{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1179,7 @@ func (x *MemberHealth) String() string {
 func (*MemberHealth) ProtoMessage() {}
 
 func (x *MemberHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[9]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1192,7 @@ func (x *MemberHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberHealth.ProtoReflect.Descriptor instead.
 func (*MemberHealth) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MemberHealth) GetUptime() *durationpb.Duration {
@@ -1167,7 +1278,7 @@ type AddMemberRequest struct {
 
 func (x *AddMemberRequest) Reset() {
 	*x = AddMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1290,7 @@ func (x *AddMemberRequest) String() string {
 func (*AddMemberRequest) ProtoMessage() {}
 
 func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[10]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1303,7 @@ func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberRequest.ProtoReflect.Descriptor instead.
 func (*AddMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AddMemberRequest) GetNodeId() string {
@@ -1220,7 +1331,7 @@ type AddMemberResponse struct {
 
 func (x *AddMemberResponse) Reset() {
 	*x = AddMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1343,7 @@ func (x *AddMemberResponse) String() string {
 func (*AddMemberResponse) ProtoMessage() {}
 
 func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[11]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1356,7 @@ func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberResponse.ProtoReflect.Descriptor instead.
 func (*AddMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AddMemberResponse) GetCluster() *ClusterRef {
@@ -1266,7 +1377,7 @@ type PromoteMemberRequest struct {
 
 func (x *PromoteMemberRequest) Reset() {
 	*x = PromoteMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1389,7 @@ func (x *PromoteMemberRequest) String() string {
 func (*PromoteMemberRequest) ProtoMessage() {}
 
 func (x *PromoteMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1402,7 @@ func (x *PromoteMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMemberRequest.ProtoReflect.Descriptor instead.
 func (*PromoteMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PromoteMemberRequest) GetNodeId() string {
@@ -1310,7 +1421,7 @@ type PromoteMemberResponse struct {
 
 func (x *PromoteMemberResponse) Reset() {
 	*x = PromoteMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1433,7 @@ func (x *PromoteMemberResponse) String() string {
 func (*PromoteMemberResponse) ProtoMessage() {}
 
 func (x *PromoteMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1446,7 @@ func (x *PromoteMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMemberResponse.ProtoReflect.Descriptor instead.
 func (*PromoteMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 // RemoveMemberRequest identifies the member to remove.
@@ -1349,7 +1460,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1361,7 +1472,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1374,7 +1485,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RemoveMemberRequest) GetNodeId() string {
@@ -1393,7 +1504,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1516,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1529,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 // TransferLeadershipRequest selects the next leader.
@@ -1432,7 +1543,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1555,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1568,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TransferLeadershipRequest) GetNodeId() string {
@@ -1478,7 +1589,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1601,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1614,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -1529,7 +1640,7 @@ type StandbyStatus struct {
 
 func (x *StandbyStatus) Reset() {
 	*x = StandbyStatus{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1652,7 @@ func (x *StandbyStatus) String() string {
 func (*StandbyStatus) ProtoMessage() {}
 
 func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1665,7 @@ func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyStatus.ProtoReflect.Descriptor instead.
 func (*StandbyStatus) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StandbyStatus) GetLag() *durationpb.Duration {
@@ -1597,7 +1708,7 @@ type PromoteStandbyRequest struct {
 
 func (x *PromoteStandbyRequest) Reset() {
 	*x = PromoteStandbyRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1609,7 +1720,7 @@ func (x *PromoteStandbyRequest) String() string {
 func (*PromoteStandbyRequest) ProtoMessage() {}
 
 func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1622,7 +1733,7 @@ func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyRequest.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PromoteStandbyRequest) GetGrace() *durationpb.Duration {
@@ -1681,7 +1792,7 @@ type PromoteStandbyResponse struct {
 
 func (x *PromoteStandbyResponse) Reset() {
 	*x = PromoteStandbyResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +1804,7 @@ func (x *PromoteStandbyResponse) String() string {
 func (*PromoteStandbyResponse) ProtoMessage() {}
 
 func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +1817,7 @@ func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyResponse.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PromoteStandbyResponse) GetNodeId() string {
@@ -1756,7 +1867,7 @@ var File_holdfast_v1_cluster_proto protoreflect.FileDescriptor
 const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"\x19holdfast/v1/cluster.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto\"\x12\n" +
-	"\x10GetStatusRequest\"\xe3\x05\n" +
+	"\x10GetStatusRequest\"\xd7\x06\n" +
 	"\x11GetStatusResponse\x121\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n" +
@@ -1779,8 +1890,15 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\binsecure\x18\x10 \x01(\bR\binsecure\x12\x1a\n" +
 	"\bpromoted\x18\x19 \x01(\bR\bpromoted\x12\x1a\n" +
 	"\bredacted\x18\x14 \x01(\bR\bredacted\x12B\n" +
-	"\x0fgrace_remaining\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\x0egraceRemaining\x121\n" +
-	"\x06backup\x18( \x01(\v2\x19.holdfast.v1.BackupStatusR\x06backup\"\xb5\x03\n" +
+	"\x0fgrace_remaining\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\x0egraceRemaining\x128\n" +
+	"\vgrace_cause\x18< \x01(\x0e2\x17.holdfast.v1.GraceCauseR\n" +
+	"graceCause\x128\n" +
+	"\n" +
+	"token_lead\x18= \x01(\v2\x19.google.protobuf.DurationR\ttokenLead\x121\n" +
+	"\x06backup\x18( \x01(\v2\x19.holdfast.v1.BackupStatusR\x06backup\"\x17\n" +
+	"\x15EndGracePeriodRequest\"M\n" +
+	"\x16EndGracePeriodResponse\x123\n" +
+	"\askipped\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\askipped\"\xb5\x03\n" +
 	"\fBackupStatus\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x125\n" +
 	"\binterval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\binterval\x12D\n" +
@@ -1807,7 +1925,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"after_term\x18\x01 \x01(\x04R\tafterTerm\"H\n" +
 	"\x13AwaitLeaderResponse\x121\n" +
-	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xfe\x03\n" +
+	"\acluster\x18\x01 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xbc\x04\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\x12\x1d\n" +
@@ -1824,7 +1942,8 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	" \x01(\tR\x04zone\x12%\n" +
 	"\x0eserver_version\x18\v \x01(\tR\rserverVersion\x122\n" +
 	"\x15max_semantics_version\x18\f \x01(\rR\x13maxSemanticsVersion\x121\n" +
-	"\x06health\x18\r \x01(\v2\x19.holdfast.v1.MemberHealthR\x06health\"\x85\x04\n" +
+	"\x06health\x18\r \x01(\v2\x19.holdfast.v1.MemberHealthR\x06health\x12<\n" +
+	"\fclock_offset\x18< \x01(\v2\x19.google.protobuf.DurationR\vclockOffset\"\x85\x04\n" +
 	"\fMemberHealth\x121\n" +
 	"\x06uptime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06uptime\x12&\n" +
 	"\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n" +
@@ -1891,7 +2010,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n" +
 	"\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_KIND_STANDBY\x10\x032\xb2\x05\n" +
+	"\x13MEMBER_KIND_STANDBY\x10\x032\x8d\x06\n" +
 	"\x0eClusterService\x12J\n" +
 	"\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n" +
 	"\bDiagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n" +
@@ -1900,6 +2019,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a\".holdfast.v1.PromoteMemberResponse\x12S\n" +
 	"\fRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n" +
 	"\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a'.holdfast.v1.TransferLeadershipResponse\x12Y\n" +
+	"\x0eEndGracePeriod\x12\".holdfast.v1.EndGracePeriodRequest\x1a#.holdfast.v1.EndGracePeriodResponse\x12Y\n" +
 	"\x0ePromoteStandby\x12\".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
@@ -1915,86 +2035,95 @@ func file_holdfast_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_holdfast_v1_cluster_proto_goTypes = []any{
 	(FindingSeverity)(0),               // 0: holdfast.v1.FindingSeverity
 	(MemberRole)(0),                    // 1: holdfast.v1.MemberRole
 	(MemberKind)(0),                    // 2: holdfast.v1.MemberKind
 	(*GetStatusRequest)(nil),           // 3: holdfast.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),          // 4: holdfast.v1.GetStatusResponse
-	(*BackupStatus)(nil),               // 5: holdfast.v1.BackupStatus
-	(*DiagnoseRequest)(nil),            // 6: holdfast.v1.DiagnoseRequest
-	(*DiagnoseResponse)(nil),           // 7: holdfast.v1.DiagnoseResponse
-	(*Finding)(nil),                    // 8: holdfast.v1.Finding
-	(*AwaitLeaderRequest)(nil),         // 9: holdfast.v1.AwaitLeaderRequest
-	(*AwaitLeaderResponse)(nil),        // 10: holdfast.v1.AwaitLeaderResponse
-	(*Member)(nil),                     // 11: holdfast.v1.Member
-	(*MemberHealth)(nil),               // 12: holdfast.v1.MemberHealth
-	(*AddMemberRequest)(nil),           // 13: holdfast.v1.AddMemberRequest
-	(*AddMemberResponse)(nil),          // 14: holdfast.v1.AddMemberResponse
-	(*PromoteMemberRequest)(nil),       // 15: holdfast.v1.PromoteMemberRequest
-	(*PromoteMemberResponse)(nil),      // 16: holdfast.v1.PromoteMemberResponse
-	(*RemoveMemberRequest)(nil),        // 17: holdfast.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 18: holdfast.v1.RemoveMemberResponse
-	(*TransferLeadershipRequest)(nil),  // 19: holdfast.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 20: holdfast.v1.TransferLeadershipResponse
-	(*StandbyStatus)(nil),              // 21: holdfast.v1.StandbyStatus
-	(*PromoteStandbyRequest)(nil),      // 22: holdfast.v1.PromoteStandbyRequest
-	(*PromoteStandbyResponse)(nil),     // 23: holdfast.v1.PromoteStandbyResponse
-	(*ClusterRef)(nil),                 // 24: holdfast.v1.ClusterRef
-	(*Stamp)(nil),                      // 25: holdfast.v1.Stamp
-	(*durationpb.Duration)(nil),        // 26: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),      // 27: google.protobuf.Timestamp
+	(*EndGracePeriodRequest)(nil),      // 5: holdfast.v1.EndGracePeriodRequest
+	(*EndGracePeriodResponse)(nil),     // 6: holdfast.v1.EndGracePeriodResponse
+	(*BackupStatus)(nil),               // 7: holdfast.v1.BackupStatus
+	(*DiagnoseRequest)(nil),            // 8: holdfast.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),           // 9: holdfast.v1.DiagnoseResponse
+	(*Finding)(nil),                    // 10: holdfast.v1.Finding
+	(*AwaitLeaderRequest)(nil),         // 11: holdfast.v1.AwaitLeaderRequest
+	(*AwaitLeaderResponse)(nil),        // 12: holdfast.v1.AwaitLeaderResponse
+	(*Member)(nil),                     // 13: holdfast.v1.Member
+	(*MemberHealth)(nil),               // 14: holdfast.v1.MemberHealth
+	(*AddMemberRequest)(nil),           // 15: holdfast.v1.AddMemberRequest
+	(*AddMemberResponse)(nil),          // 16: holdfast.v1.AddMemberResponse
+	(*PromoteMemberRequest)(nil),       // 17: holdfast.v1.PromoteMemberRequest
+	(*PromoteMemberResponse)(nil),      // 18: holdfast.v1.PromoteMemberResponse
+	(*RemoveMemberRequest)(nil),        // 19: holdfast.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 20: holdfast.v1.RemoveMemberResponse
+	(*TransferLeadershipRequest)(nil),  // 21: holdfast.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 22: holdfast.v1.TransferLeadershipResponse
+	(*StandbyStatus)(nil),              // 23: holdfast.v1.StandbyStatus
+	(*PromoteStandbyRequest)(nil),      // 24: holdfast.v1.PromoteStandbyRequest
+	(*PromoteStandbyResponse)(nil),     // 25: holdfast.v1.PromoteStandbyResponse
+	(*ClusterRef)(nil),                 // 26: holdfast.v1.ClusterRef
+	(*Stamp)(nil),                      // 27: holdfast.v1.Stamp
+	(*durationpb.Duration)(nil),        // 28: google.protobuf.Duration
+	(GraceCause)(0),                    // 29: holdfast.v1.GraceCause
+	(*timestamppb.Timestamp)(nil),      // 30: google.protobuf.Timestamp
 }
 var file_holdfast_v1_cluster_proto_depIdxs = []int32{
-	24, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	11, // 1: holdfast.v1.GetStatusResponse.members:type_name -> holdfast.v1.Member
-	25, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
-	26, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
-	26, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
-	5,  // 5: holdfast.v1.GetStatusResponse.backup:type_name -> holdfast.v1.BackupStatus
-	26, // 6: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
-	27, // 7: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
-	26, // 8: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
-	26, // 9: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
-	24, // 10: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	8,  // 11: holdfast.v1.DiagnoseResponse.findings:type_name -> holdfast.v1.Finding
-	0,  // 12: holdfast.v1.Finding.severity:type_name -> holdfast.v1.FindingSeverity
-	24, // 13: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	1,  // 14: holdfast.v1.Member.role:type_name -> holdfast.v1.MemberRole
-	21, // 15: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
-	2,  // 16: holdfast.v1.Member.kind:type_name -> holdfast.v1.MemberKind
-	12, // 17: holdfast.v1.Member.health:type_name -> holdfast.v1.MemberHealth
-	26, // 18: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
-	26, // 19: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
-	27, // 20: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	27, // 21: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
-	24, // 22: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	26, // 23: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
-	26, // 24: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
-	26, // 25: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
-	26, // 26: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
-	3,  // 27: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
-	6,  // 28: holdfast.v1.ClusterService.Diagnose:input_type -> holdfast.v1.DiagnoseRequest
-	9,  // 29: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
-	13, // 30: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
-	15, // 31: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
-	17, // 32: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
-	19, // 33: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
-	22, // 34: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
-	4,  // 35: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
-	7,  // 36: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
-	10, // 37: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
-	14, // 38: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
-	16, // 39: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
-	18, // 40: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
-	20, // 41: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
-	23, // 42: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
-	35, // [35:43] is the sub-list for method output_type
-	27, // [27:35] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	26, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	13, // 1: holdfast.v1.GetStatusResponse.members:type_name -> holdfast.v1.Member
+	27, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
+	28, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
+	28, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
+	29, // 5: holdfast.v1.GetStatusResponse.grace_cause:type_name -> holdfast.v1.GraceCause
+	28, // 6: holdfast.v1.GetStatusResponse.token_lead:type_name -> google.protobuf.Duration
+	7,  // 7: holdfast.v1.GetStatusResponse.backup:type_name -> holdfast.v1.BackupStatus
+	28, // 8: holdfast.v1.EndGracePeriodResponse.skipped:type_name -> google.protobuf.Duration
+	28, // 9: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
+	30, // 10: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
+	28, // 11: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
+	28, // 12: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
+	26, // 13: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	10, // 14: holdfast.v1.DiagnoseResponse.findings:type_name -> holdfast.v1.Finding
+	0,  // 15: holdfast.v1.Finding.severity:type_name -> holdfast.v1.FindingSeverity
+	26, // 16: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	1,  // 17: holdfast.v1.Member.role:type_name -> holdfast.v1.MemberRole
+	23, // 18: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
+	2,  // 19: holdfast.v1.Member.kind:type_name -> holdfast.v1.MemberKind
+	14, // 20: holdfast.v1.Member.health:type_name -> holdfast.v1.MemberHealth
+	28, // 21: holdfast.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	28, // 22: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
+	28, // 23: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
+	30, // 24: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	30, // 25: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
+	26, // 26: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	28, // 27: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
+	28, // 28: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
+	28, // 29: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
+	28, // 30: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
+	3,  // 31: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
+	8,  // 32: holdfast.v1.ClusterService.Diagnose:input_type -> holdfast.v1.DiagnoseRequest
+	11, // 33: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
+	15, // 34: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
+	17, // 35: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
+	19, // 36: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
+	21, // 37: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
+	5,  // 38: holdfast.v1.ClusterService.EndGracePeriod:input_type -> holdfast.v1.EndGracePeriodRequest
+	24, // 39: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
+	4,  // 40: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
+	9,  // 41: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
+	12, // 42: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
+	16, // 43: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
+	18, // 44: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
+	20, // 45: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
+	22, // 46: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
+	6,  // 47: holdfast.v1.ClusterService.EndGracePeriod:output_type -> holdfast.v1.EndGracePeriodResponse
+	25, // 48: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
+	40, // [40:49] is the sub-list for method output_type
+	31, // [31:40] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_cluster_proto_init() }
@@ -2009,7 +2138,7 @@ func file_holdfast_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_cluster_proto_rawDesc), len(file_holdfast_v1_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -373,6 +373,67 @@ func (ReleaseCause) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{4}
 }
 
+// GraceCause is the reason for a grace period (HF-23.10).
+type GraceCause int32
+
+const (
+	// There is no grace period.
+	GraceCause_GRACE_CAUSE_UNSPECIFIED GraceCause = 0
+	// The cluster was restored, recovered or promoted.
+	GraceCause_GRACE_CAUSE_RECOVERY GraceCause = 1
+	// The cluster is new, and may replace one that has lost all its data.
+	GraceCause_GRACE_CAUSE_NEW_CLUSTER GraceCause = 2
+	// The only voter has discarded a write that it may have acknowledged.
+	GraceCause_GRACE_CAUSE_LOST_WRITE GraceCause = 3
+	// A client's session has shown that the cluster's data was reverted (HF-6.6).
+	GraceCause_GRACE_CAUSE_REVERT GraceCause = 4
+)
+
+// Enum value maps for GraceCause.
+var (
+	GraceCause_name = map[int32]string{
+		0: "GRACE_CAUSE_UNSPECIFIED",
+		1: "GRACE_CAUSE_RECOVERY",
+		2: "GRACE_CAUSE_NEW_CLUSTER",
+		3: "GRACE_CAUSE_LOST_WRITE",
+		4: "GRACE_CAUSE_REVERT",
+	}
+	GraceCause_value = map[string]int32{
+		"GRACE_CAUSE_UNSPECIFIED": 0,
+		"GRACE_CAUSE_RECOVERY":    1,
+		"GRACE_CAUSE_NEW_CLUSTER": 2,
+		"GRACE_CAUSE_LOST_WRITE":  3,
+		"GRACE_CAUSE_REVERT":      4,
+	}
+)
+
+func (x GraceCause) Enum() *GraceCause {
+	p := new(GraceCause)
+	*p = x
+	return p
+}
+
+func (x GraceCause) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (GraceCause) Descriptor() protoreflect.EnumDescriptor {
+	return file_holdfast_v1_types_proto_enumTypes[5].Descriptor()
+}
+
+func (GraceCause) Type() protoreflect.EnumType {
+	return &file_holdfast_v1_types_proto_enumTypes[5]
+}
+
+func (x GraceCause) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use GraceCause.Descriptor instead.
+func (GraceCause) EnumDescriptor() ([]byte, []int) {
+	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{5}
+}
+
 // BlockerKind is the type of a `Blocker`.
 type BlockerKind int32
 
@@ -392,7 +453,7 @@ const (
 	// An operator has frozen a prefix (HF-28.7). `name` and `mode` are those of the request's first
 	// frozen claim, and `reason` is set. A frozen request has no other blockers.
 	BlockerKind_BLOCKER_KIND_FREEZE BlockerKind = 4
-	// The grace period after a recovery, during which nothing is granted. It is listed first, with the
+	// The grace period, during which nothing is granted. It is listed first, with the
 	// request's first name and the exclusive mode (HF-23.3).
 	BlockerKind_BLOCKER_KIND_GRACE_PERIOD BlockerKind = 5
 )
@@ -430,11 +491,11 @@ func (x BlockerKind) String() string {
 }
 
 func (BlockerKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_holdfast_v1_types_proto_enumTypes[5].Descriptor()
+	return file_holdfast_v1_types_proto_enumTypes[6].Descriptor()
 }
 
 func (BlockerKind) Type() protoreflect.EnumType {
-	return &file_holdfast_v1_types_proto_enumTypes[5]
+	return &file_holdfast_v1_types_proto_enumTypes[6]
 }
 
 func (x BlockerKind) Number() protoreflect.EnumNumber {
@@ -443,7 +504,7 @@ func (x BlockerKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BlockerKind.Descriptor instead.
 func (BlockerKind) EnumDescriptor() ([]byte, []int) {
-	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{5}
+	return file_holdfast_v1_types_proto_rawDescGZIP(), []int{6}
 }
 
 // Claim is a lock name and the mode in which it is requested or held.
@@ -996,7 +1057,7 @@ type Blocker struct {
 	RequestId uint64 `protobuf:"varint,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Number of permits of this name that the blocker holds or requests; 0 if it has none (HF-27.8).
 	Take uint32 `protobuf:"varint,20,opt,name=take,proto3" json:"take,omitempty"`
-	// For a freeze, the operator's explanation.
+	// For a freeze, the operator's explanation. For the grace period, its cause.
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Cluster time until a tombstone or the grace period ends. Unset for a holder or waiter.
 	ExpiresIn     *durationpb.Duration `protobuf:"bytes,23,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
@@ -1342,7 +1403,14 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\fReleaseCause\x12\x1d\n" +
 	"\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18RELEASE_CAUSE_CONTENTION\x10\x01\x12\x1a\n" +
-	"\x16RELEASE_CAUSE_OPERATOR\x10\x02*\xcf\x01\n" +
+	"\x16RELEASE_CAUSE_OPERATOR\x10\x02*\x94\x01\n" +
+	"\n" +
+	"GraceCause\x12\x1b\n" +
+	"\x17GRACE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14GRACE_CAUSE_RECOVERY\x10\x01\x12\x1b\n" +
+	"\x17GRACE_CAUSE_NEW_CLUSTER\x10\x02\x12\x1a\n" +
+	"\x16GRACE_CAUSE_LOST_WRITE\x10\x03\x12\x16\n" +
+	"\x12GRACE_CAUSE_REVERT\x10\x04*\xcf\x01\n" +
 	"\vBlockerKind\x12\x1c\n" +
 	"\x18BLOCKER_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x1a\n" +
@@ -1365,7 +1433,7 @@ func file_holdfast_v1_types_proto_rawDescGZIP() []byte {
 	return file_holdfast_v1_types_proto_rawDescData
 }
 
-var file_holdfast_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_holdfast_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
 var file_holdfast_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_holdfast_v1_types_proto_goTypes = []any{
 	(Mode)(0),                   // 0: holdfast.v1.Mode
@@ -1373,32 +1441,33 @@ var file_holdfast_v1_types_proto_goTypes = []any{
 	(Outcome)(0),                // 2: holdfast.v1.Outcome
 	(EndReason)(0),              // 3: holdfast.v1.EndReason
 	(ReleaseCause)(0),           // 4: holdfast.v1.ReleaseCause
-	(BlockerKind)(0),            // 5: holdfast.v1.BlockerKind
-	(*Claim)(nil),               // 6: holdfast.v1.Claim
-	(*Stamp)(nil),               // 7: holdfast.v1.Stamp
-	(*ClusterRef)(nil),          // 8: holdfast.v1.ClusterRef
-	(*Deadlines)(nil),           // 9: holdfast.v1.Deadlines
-	(*Grant)(nil),               // 10: holdfast.v1.Grant
-	(*ReleaseNotice)(nil),       // 11: holdfast.v1.ReleaseNotice
-	(*Freeze)(nil),              // 12: holdfast.v1.Freeze
-	(*Blocker)(nil),             // 13: holdfast.v1.Blocker
-	(*CycleStep)(nil),           // 14: holdfast.v1.CycleStep
-	(*Cycle)(nil),               // 15: holdfast.v1.Cycle
-	(*durationpb.Duration)(nil), // 16: google.protobuf.Duration
+	(GraceCause)(0),             // 5: holdfast.v1.GraceCause
+	(BlockerKind)(0),            // 6: holdfast.v1.BlockerKind
+	(*Claim)(nil),               // 7: holdfast.v1.Claim
+	(*Stamp)(nil),               // 8: holdfast.v1.Stamp
+	(*ClusterRef)(nil),          // 9: holdfast.v1.ClusterRef
+	(*Deadlines)(nil),           // 10: holdfast.v1.Deadlines
+	(*Grant)(nil),               // 11: holdfast.v1.Grant
+	(*ReleaseNotice)(nil),       // 12: holdfast.v1.ReleaseNotice
+	(*Freeze)(nil),              // 13: holdfast.v1.Freeze
+	(*Blocker)(nil),             // 14: holdfast.v1.Blocker
+	(*CycleStep)(nil),           // 15: holdfast.v1.CycleStep
+	(*Cycle)(nil),               // 16: holdfast.v1.Cycle
+	(*durationpb.Duration)(nil), // 17: google.protobuf.Duration
 }
 var file_holdfast_v1_types_proto_depIdxs = []int32{
 	0,  // 0: holdfast.v1.Claim.mode:type_name -> holdfast.v1.Mode
-	6,  // 1: holdfast.v1.Grant.claims:type_name -> holdfast.v1.Claim
-	9,  // 2: holdfast.v1.Grant.deadlines:type_name -> holdfast.v1.Deadlines
-	16, // 3: holdfast.v1.Grant.expires_in:type_name -> google.protobuf.Duration
-	11, // 4: holdfast.v1.Grant.release_requested:type_name -> holdfast.v1.ReleaseNotice
+	7,  // 1: holdfast.v1.Grant.claims:type_name -> holdfast.v1.Claim
+	10, // 2: holdfast.v1.Grant.deadlines:type_name -> holdfast.v1.Deadlines
+	17, // 3: holdfast.v1.Grant.expires_in:type_name -> google.protobuf.Duration
+	12, // 4: holdfast.v1.Grant.release_requested:type_name -> holdfast.v1.ReleaseNotice
 	4,  // 5: holdfast.v1.ReleaseNotice.cause:type_name -> holdfast.v1.ReleaseCause
-	16, // 6: holdfast.v1.Freeze.age:type_name -> google.protobuf.Duration
+	17, // 6: holdfast.v1.Freeze.age:type_name -> google.protobuf.Duration
 	0,  // 7: holdfast.v1.Blocker.mode:type_name -> holdfast.v1.Mode
-	5,  // 8: holdfast.v1.Blocker.kind:type_name -> holdfast.v1.BlockerKind
-	16, // 9: holdfast.v1.Blocker.expires_in:type_name -> google.protobuf.Duration
+	6,  // 8: holdfast.v1.Blocker.kind:type_name -> holdfast.v1.BlockerKind
+	17, // 9: holdfast.v1.Blocker.expires_in:type_name -> google.protobuf.Duration
 	0,  // 10: holdfast.v1.CycleStep.mode:type_name -> holdfast.v1.Mode
-	14, // 11: holdfast.v1.Cycle.steps:type_name -> holdfast.v1.CycleStep
+	15, // 11: holdfast.v1.Cycle.steps:type_name -> holdfast.v1.CycleStep
 	12, // [12:12] is the sub-list for method output_type
 	12, // [12:12] is the sub-list for method input_type
 	12, // [12:12] is the sub-list for extension type_name
@@ -1416,7 +1485,7 @@ func file_holdfast_v1_types_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_types_proto_rawDesc), len(file_holdfast_v1_types_proto_rawDesc)),
-			NumEnums:      6,
+			NumEnums:      7,
 			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,

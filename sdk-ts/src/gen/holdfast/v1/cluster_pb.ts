@@ -6,7 +6,7 @@ import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobu
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
-import type { ClusterRef, Stamp } from "./types_pb.js";
+import type { ClusterRef, GraceCause, Stamp } from "./types_pb.js";
 import { file_holdfast_v1_types } from "./types_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/cluster.proto.
  */
 export const file_holdfast_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IpgEChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIEhAKCGluc2VjdXJlGBAgASgIEhAKCHByb21vdGVkGBkgASgIEhAKCHJlZGFjdGVkGBQgASgIEjIKD2dyYWNlX3JlbWFpbmluZxgXIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZiYWNrdXAYKCABKAsyGS5ob2xkZmFzdC52MS5CYWNrdXBTdGF0dXMiwQIKDEJhY2t1cFN0YXR1cxINCgVzdG9yZRgBIAEoCRIrCghpbnRlcnZhbBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhI0ChBsYXN0X2JhY2t1cF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg9sYXN0X2JhY2t1cF9hZ2UYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SGQoRbGFzdF9iYWNrdXBfaW5kZXgYBSABKAQSGQoRbGFzdF9iYWNrdXBfYnl0ZXMYBiABKAQSFgoOYXJjaGl2ZWRfaW5kZXgYByABKAQSLgoLYXJjaGl2ZV9sYWcYCCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFZXJyb3IYCSABKAkiEQoPRGlhZ25vc2VSZXF1ZXN0IoYBChBEaWFnbm9zZVJlc3BvbnNlEigKB2NsdXN0ZXIYASABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmEg8KB25vZGVfaWQYAiABKAkSDwoHaGVhbHRoeRgDIAEoCBImCghmaW5kaW5ncxgEIAMoCzIULmhvbGRmYXN0LnYxLkZpbmRpbmciaQoHRmluZGluZxINCgVjaGVjaxgBIAEoCRIuCghzZXZlcml0eRgCIAEoDjIcLmhvbGRmYXN0LnYxLkZpbmRpbmdTZXZlcml0eRIPCgdtZXNzYWdlGAMgASgJEg4KBnJlbWVkeRgEIAEoCSIoChJBd2FpdExlYWRlclJlcXVlc3QSEgoKYWZ0ZXJfdGVybRgBIAEoBCI/ChNBd2FpdExlYWRlclJlc3BvbnNlEigKB2NsdXN0ZXIYASABKAsyFy5ob2xkZmFzdC52MS5DbHVzdGVyUmVmIvMCCgZNZW1iZXISDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkSEgoKY2xpZW50X3VybBgDIAEoCRIlCgRyb2xlGAQgASgOMhcuaG9sZGZhc3QudjEuTWVtYmVyUm9sZRIRCglyZWFjaGFibGUYBSABKAgSFQoNYXBwbGllZF9pbmRleBgGIAEoBBIMCgRuYW1lGAcgASgJEgsKA2xhZxgIIAEoBBIrCgdzdGFuZGJ5GBkgASgLMhouaG9sZGZhc3QudjEuU3RhbmRieVN0YXR1cxIlCgRraW5kGAkgASgOMhcuaG9sZGZhc3QudjEuTWVtYmVyS2luZBIMCgR6b25lGAogASgJEhYKDnNlcnZlcl92ZXJzaW9uGAsgASgJEh0KFW1heF9zZW1hbnRpY3NfdmVyc2lvbhgMIAEoDRIpCgZoZWFsdGgYDSABKAsyGS5ob2xkZmFzdC52MS5NZW1iZXJIZWFsdGgi7wIKDE1lbWJlckhlYWx0aBIpCgZ1cHRpbWUYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPZGlza19zaXplX2J5dGVzGAIgASgEEhwKFGRpc2tfYXZhaWxhYmxlX2J5dGVzGAMgASgEEjUKEmRpc2tfd3JpdGVfbGF0ZW5jeRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxtZW1vcnlfdXNhZ2UYBSABKAESOwoXY2VydGlmaWNhdGVfZXhwaXJlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKDmNhX2V4cGlyZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIZChF0bHNfcmVsb2FkX2ZhaWxlZBgIIAEoCBIQCghpbnNlY3VyZRgJIAEoCBISCgpvdmVybG9hZGVkGAogASgIIjkKEEFkZE1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkiPQoRQWRkTWVtYmVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiJwoUUHJvbW90ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIXChVQcm9tb3RlTWVtYmVyUmVzcG9uc2UiJgoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhYKFFJlbW92ZU1lbWJlclJlc3BvbnNlIiwKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIvChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRIRCglsZWFkZXJfaWQYASABKAkiYwoNU3RhbmRieVN0YXR1cxImCgNsYWcYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEQoJcHJvbW90aW5nGAIgASgIEhcKD3Byb21vdGlvbl9lcnJvchgDIAEoCSKBAQoVUHJvbW90ZVN0YW5kYnlSZXF1ZXN0EigKBWdyYWNlGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWZvcmNlGAIgASgIEg8KB2V4Y2x1ZGUYAyADKAkSDQoFZXBvY2gYBCABKA0SDwoHZHJ5X3J1bhgFIAEoCCK9AQoWUHJvbW90ZVN0YW5kYnlSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEhYKDnByZXZpb3VzX2Vwb2NoGAIgASgNEg0KBWluZGV4GAMgASgEEiYKA2xhZxgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgtsb25nZXN0X3R0bBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhITCgtzdGFuZGJ5X2lkcxgGIAMoCSrBAQoPRmluZGluZ1NldmVyaXR5EiAKHEZJTkRJTkdfU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIXChNGSU5ESU5HX1NFVkVSSVRZX09LEAESGQoVRklORElOR19TRVZFUklUWV9OT1RFEAISHAoYRklORElOR19TRVZFUklUWV9XQVJOSU5HEAMSHAoYRklORElOR19TRVZFUklUWV9GQUlMVVJFEAQSHAoYRklORElOR19TRVZFUklUWV9VTktOT1dOEAUqdAoKTWVtYmVyUm9sZRIbChdNRU1CRVJfUk9MRV9VTlNQRUNJRklFRBAAEhYKEk1FTUJFUl9ST0xFX0xFQURFUhABEhgKFE1FTUJFUl9ST0xFX0ZPTExPV0VSEAISFwoTTUVNQkVSX1JPTEVfTEVBUk5FUhADKnQKCk1lbWJlcktpbmQSGwoXTUVNQkVSX0tJTkRfVU5TUEVDSUZJRUQQABIXChNNRU1CRVJfS0lORF9SRUdVTEFSEAESFwoTTUVNQkVSX0tJTkRfR0FURVdBWRACEhcKE01FTUJFUl9LSU5EX1NUQU5EQlkQAzKyBQoOQ2x1c3RlclNlcnZpY2USSgoJR2V0U3RhdHVzEh0uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkdldFN0YXR1c1Jlc3BvbnNlEkcKCERpYWdub3NlEhwuaG9sZGZhc3QudjEuRGlhZ25vc2VSZXF1ZXN0Gh0uaG9sZGZhc3QudjEuRGlhZ25vc2VSZXNwb25zZRJQCgtBd2FpdExlYWRlchIfLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVxdWVzdBogLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVzcG9uc2USSgoJQWRkTWVtYmVyEh0uaG9sZGZhc3QudjEuQWRkTWVtYmVyUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlc3BvbnNlElYKDVByb21vdGVNZW1iZXISIS5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVxdWVzdBoiLmhvbGRmYXN0LnYxLlByb21vdGVNZW1iZXJSZXNwb25zZRJTCgxSZW1vdmVNZW1iZXISIC5ob2xkZmFzdC52MS5SZW1vdmVNZW1iZXJSZXF1ZXN0GiEuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVzcG9uc2USZQoSVHJhbnNmZXJMZWFkZXJzaGlwEiYuaG9sZGZhc3QudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBonLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlElkKDlByb21vdGVTdGFuZGJ5EiIuaG9sZGZhc3QudjEuUHJvbW90ZVN0YW5kYnlSZXF1ZXN0GiMuaG9sZGZhc3QudjEuUHJvbW90ZVN0YW5kYnlSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
+  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IvUEChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIEhAKCGluc2VjdXJlGBAgASgIEhAKCHByb21vdGVkGBkgASgIEhAKCHJlZGFjdGVkGBQgASgIEjIKD2dyYWNlX3JlbWFpbmluZxgXIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIsCgtncmFjZV9jYXVzZRg8IAEoDjIXLmhvbGRmYXN0LnYxLkdyYWNlQ2F1c2USLQoKdG9rZW5fbGVhZBg9IAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZiYWNrdXAYKCABKAsyGS5ob2xkZmFzdC52MS5CYWNrdXBTdGF0dXMiFwoVRW5kR3JhY2VQZXJpb2RSZXF1ZXN0IkQKFkVuZEdyYWNlUGVyaW9kUmVzcG9uc2USKgoHc2tpcHBlZBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiLBAgoMQmFja3VwU3RhdHVzEg0KBXN0b3JlGAEgASgJEisKCGludGVydmFsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjQKEGxhc3RfYmFja3VwX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKD2xhc3RfYmFja3VwX2FnZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIZChFsYXN0X2JhY2t1cF9pbmRleBgFIAEoBBIZChFsYXN0X2JhY2t1cF9ieXRlcxgGIAEoBBIWCg5hcmNoaXZlZF9pbmRleBgHIAEoBBIuCgthcmNoaXZlX2xhZxgIIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVlcnJvchgJIAEoCSIRCg9EaWFnbm9zZVJlcXVlc3QihgEKEERpYWdub3NlUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYSDwoHbm9kZV9pZBgCIAEoCRIPCgdoZWFsdGh5GAMgASgIEiYKCGZpbmRpbmdzGAQgAygLMhQuaG9sZGZhc3QudjEuRmluZGluZyJpCgdGaW5kaW5nEg0KBWNoZWNrGAEgASgJEi4KCHNldmVyaXR5GAIgASgOMhwuaG9sZGZhc3QudjEuRmluZGluZ1NldmVyaXR5Eg8KB21lc3NhZ2UYAyABKAkSDgoGcmVtZWR5GAQgASgJIigKEkF3YWl0TGVhZGVyUmVxdWVzdBISCgphZnRlcl90ZXJtGAEgASgEIj8KE0F3YWl0TGVhZGVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYipAMKBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCRISCgpjbGllbnRfdXJsGAMgASgJEiUKBHJvbGUYBCABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJSb2xlEhEKCXJlYWNoYWJsZRgFIAEoCBIVCg1hcHBsaWVkX2luZGV4GAYgASgEEgwKBG5hbWUYByABKAkSCwoDbGFnGAggASgEEisKB3N0YW5kYnkYGSABKAsyGi5ob2xkZmFzdC52MS5TdGFuZGJ5U3RhdHVzEiUKBGtpbmQYCSABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJLaW5kEgwKBHpvbmUYCiABKAkSFgoOc2VydmVyX3ZlcnNpb24YCyABKAkSHQoVbWF4X3NlbWFudGljc192ZXJzaW9uGAwgASgNEikKBmhlYWx0aBgNIAEoCzIZLmhvbGRmYXN0LnYxLk1lbWJlckhlYWx0aBIvCgxjbG9ja19vZmZzZXQYPCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i7wIKDE1lbWJlckhlYWx0aBIpCgZ1cHRpbWUYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPZGlza19zaXplX2J5dGVzGAIgASgEEhwKFGRpc2tfYXZhaWxhYmxlX2J5dGVzGAMgASgEEjUKEmRpc2tfd3JpdGVfbGF0ZW5jeRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxtZW1vcnlfdXNhZ2UYBSABKAESOwoXY2VydGlmaWNhdGVfZXhwaXJlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKDmNhX2V4cGlyZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIZChF0bHNfcmVsb2FkX2ZhaWxlZBgIIAEoCBIQCghpbnNlY3VyZRgJIAEoCBISCgpvdmVybG9hZGVkGAogASgIIjkKEEFkZE1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkiPQoRQWRkTWVtYmVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiJwoUUHJvbW90ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIXChVQcm9tb3RlTWVtYmVyUmVzcG9uc2UiJgoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhYKFFJlbW92ZU1lbWJlclJlc3BvbnNlIiwKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIvChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRIRCglsZWFkZXJfaWQYASABKAkiYwoNU3RhbmRieVN0YXR1cxImCgNsYWcYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEQoJcHJvbW90aW5nGAIgASgIEhcKD3Byb21vdGlvbl9lcnJvchgDIAEoCSKBAQoVUHJvbW90ZVN0YW5kYnlSZXF1ZXN0EigKBWdyYWNlGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWZvcmNlGAIgASgIEg8KB2V4Y2x1ZGUYAyADKAkSDQoFZXBvY2gYBCABKA0SDwoHZHJ5X3J1bhgFIAEoCCK9AQoWUHJvbW90ZVN0YW5kYnlSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEhYKDnByZXZpb3VzX2Vwb2NoGAIgASgNEg0KBWluZGV4GAMgASgEEiYKA2xhZxgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgtsb25nZXN0X3R0bBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhITCgtzdGFuZGJ5X2lkcxgGIAMoCSrBAQoPRmluZGluZ1NldmVyaXR5EiAKHEZJTkRJTkdfU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIXChNGSU5ESU5HX1NFVkVSSVRZX09LEAESGQoVRklORElOR19TRVZFUklUWV9OT1RFEAISHAoYRklORElOR19TRVZFUklUWV9XQVJOSU5HEAMSHAoYRklORElOR19TRVZFUklUWV9GQUlMVVJFEAQSHAoYRklORElOR19TRVZFUklUWV9VTktOT1dOEAUqdAoKTWVtYmVyUm9sZRIbChdNRU1CRVJfUk9MRV9VTlNQRUNJRklFRBAAEhYKEk1FTUJFUl9ST0xFX0xFQURFUhABEhgKFE1FTUJFUl9ST0xFX0ZPTExPV0VSEAISFwoTTUVNQkVSX1JPTEVfTEVBUk5FUhADKnQKCk1lbWJlcktpbmQSGwoXTUVNQkVSX0tJTkRfVU5TUEVDSUZJRUQQABIXChNNRU1CRVJfS0lORF9SRUdVTEFSEAESFwoTTUVNQkVSX0tJTkRfR0FURVdBWRACEhcKE01FTUJFUl9LSU5EX1NUQU5EQlkQAzKNBgoOQ2x1c3RlclNlcnZpY2USSgoJR2V0U3RhdHVzEh0uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkdldFN0YXR1c1Jlc3BvbnNlEkcKCERpYWdub3NlEhwuaG9sZGZhc3QudjEuRGlhZ25vc2VSZXF1ZXN0Gh0uaG9sZGZhc3QudjEuRGlhZ25vc2VSZXNwb25zZRJQCgtBd2FpdExlYWRlchIfLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVxdWVzdBogLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVzcG9uc2USSgoJQWRkTWVtYmVyEh0uaG9sZGZhc3QudjEuQWRkTWVtYmVyUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlc3BvbnNlElYKDVByb21vdGVNZW1iZXISIS5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVxdWVzdBoiLmhvbGRmYXN0LnYxLlByb21vdGVNZW1iZXJSZXNwb25zZRJTCgxSZW1vdmVNZW1iZXISIC5ob2xkZmFzdC52MS5SZW1vdmVNZW1iZXJSZXF1ZXN0GiEuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVzcG9uc2USZQoSVHJhbnNmZXJMZWFkZXJzaGlwEiYuaG9sZGZhc3QudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBonLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlElkKDkVuZEdyYWNlUGVyaW9kEiIuaG9sZGZhc3QudjEuRW5kR3JhY2VQZXJpb2RSZXF1ZXN0GiMuaG9sZGZhc3QudjEuRW5kR3JhY2VQZXJpb2RSZXNwb25zZRJZCg5Qcm9tb3RlU3RhbmRieRIiLmhvbGRmYXN0LnYxLlByb21vdGVTdGFuZGJ5UmVxdWVzdBojLmhvbGRmYXN0LnYxLlByb21vdGVTdGFuZGJ5UmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
 
 /**
  * GetStatusRequest has no parameters.
@@ -168,12 +168,26 @@ export type GetStatusResponse = Message<"holdfast.v1.GetStatusResponse"> & {
   redacted: boolean;
 
   /**
-   * Cluster time until the grace period after a recovery ends. Nothing is granted until then. Unset
+   * Cluster time until the grace period ends. Nothing is granted until then. Unset
    * if there is no grace period (HF-23.3).
    *
    * @generated from field: google.protobuf.Duration grace_remaining = 23;
    */
   graceRemaining?: Duration | undefined;
+
+  /**
+   * Reason for the grace period, if there is one.
+   *
+   * @generated from field: holdfast.v1.GraceCause grace_cause = 60;
+   */
+  graceCause: GraceCause;
+
+  /**
+   * Time until the responding node's clock reaches the fencing token counter. Unset if it has (HF-6.5).
+   *
+   * @generated from field: google.protobuf.Duration token_lead = 61;
+   */
+  tokenLead?: Duration | undefined;
 
   /**
    * State of scheduled backups, as reported by the leader. Absent if the leader is unknown or
@@ -190,6 +204,42 @@ export type GetStatusResponse = Message<"holdfast.v1.GetStatusResponse"> & {
  */
 export const GetStatusResponseSchema: GenMessage<GetStatusResponse> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_cluster, 1);
+
+/**
+ * EndGracePeriodRequest has no parameters.
+ *
+ * @generated from message holdfast.v1.EndGracePeriodRequest
+ */
+export type EndGracePeriodRequest = Message<"holdfast.v1.EndGracePeriodRequest"> & {
+};
+
+/**
+ * Describes the message holdfast.v1.EndGracePeriodRequest.
+ * Use `create(EndGracePeriodRequestSchema)` to create a new message.
+ */
+export const EndGracePeriodRequestSchema: GenMessage<EndGracePeriodRequest> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 2);
+
+/**
+ * EndGracePeriodResponse confirms that the cluster is not in a grace period.
+ *
+ * @generated from message holdfast.v1.EndGracePeriodResponse
+ */
+export type EndGracePeriodResponse = Message<"holdfast.v1.EndGracePeriodResponse"> & {
+  /**
+   * Time that was left of the grace period; 0 if there was none.
+   *
+   * @generated from field: google.protobuf.Duration skipped = 1;
+   */
+  skipped?: Duration | undefined;
+};
+
+/**
+ * Describes the message holdfast.v1.EndGracePeriodResponse.
+ * Use `create(EndGracePeriodResponseSchema)` to create a new message.
+ */
+export const EndGracePeriodResponseSchema: GenMessage<EndGracePeriodResponse> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 3);
 
 /**
  * BackupStatus describes the scheduled backups and the log archive, which the leader writes.
@@ -268,7 +318,7 @@ export type BackupStatus = Message<"holdfast.v1.BackupStatus"> & {
  * Use `create(BackupStatusSchema)` to create a new message.
  */
 export const BackupStatusSchema: GenMessage<BackupStatus> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 2);
+  messageDesc(file_holdfast_v1_cluster, 4);
 
 /**
  * DiagnoseRequest has no parameters.
@@ -283,7 +333,7 @@ export type DiagnoseRequest = Message<"holdfast.v1.DiagnoseRequest"> & {
  * Use `create(DiagnoseRequestSchema)` to create a new message.
  */
 export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 3);
+  messageDesc(file_holdfast_v1_cluster, 5);
 
 /**
  * DiagnoseResponse is one node's diagnosis of the cluster.
@@ -326,7 +376,7 @@ export type DiagnoseResponse = Message<"holdfast.v1.DiagnoseResponse"> & {
  * Use `create(DiagnoseResponseSchema)` to create a new message.
  */
 export const DiagnoseResponseSchema: GenMessage<DiagnoseResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 4);
+  messageDesc(file_holdfast_v1_cluster, 6);
 
 /**
  * Finding is one result of a check.
@@ -368,7 +418,7 @@ export type Finding = Message<"holdfast.v1.Finding"> & {
  * Use `create(FindingSchema)` to create a new message.
  */
 export const FindingSchema: GenMessage<Finding> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 5);
+  messageDesc(file_holdfast_v1_cluster, 7);
 
 /**
  * AwaitLeaderRequest specifies the latest Raft term that the caller has seen.
@@ -389,7 +439,7 @@ export type AwaitLeaderRequest = Message<"holdfast.v1.AwaitLeaderRequest"> & {
  * Use `create(AwaitLeaderRequestSchema)` to create a new message.
  */
 export const AwaitLeaderRequestSchema: GenMessage<AwaitLeaderRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 6);
+  messageDesc(file_holdfast_v1_cluster, 8);
 
 /**
  * AwaitLeaderResponse identifies the leader.
@@ -410,7 +460,7 @@ export type AwaitLeaderResponse = Message<"holdfast.v1.AwaitLeaderResponse"> & {
  * Use `create(AwaitLeaderResponseSchema)` to create a new message.
  */
 export const AwaitLeaderResponseSchema: GenMessage<AwaitLeaderResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 7);
+  messageDesc(file_holdfast_v1_cluster, 9);
 
 /**
  * Member describes one node of the cluster.
@@ -518,6 +568,14 @@ export type Member = Message<"holdfast.v1.Member"> & {
    * @generated from field: holdfast.v1.MemberHealth health = 13;
    */
   health?: MemberHealth | undefined;
+
+  /**
+   * Time by which the member's clock is ahead of the responding node's, or behind it if negative. It is too
+   * low by the network delay. Unset if the member could not be reached or does not report its clock.
+   *
+   * @generated from field: google.protobuf.Duration clock_offset = 60;
+   */
+  clockOffset?: Duration | undefined;
 };
 
 /**
@@ -525,7 +583,7 @@ export type Member = Message<"holdfast.v1.Member"> & {
  * Use `create(MemberSchema)` to create a new message.
  */
 export const MemberSchema: GenMessage<Member> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 8);
+  messageDesc(file_holdfast_v1_cluster, 10);
 
 /**
  * MemberHealth is a node's report on its own condition.
@@ -610,7 +668,7 @@ export type MemberHealth = Message<"holdfast.v1.MemberHealth"> & {
  * Use `create(MemberHealthSchema)` to create a new message.
  */
 export const MemberHealthSchema: GenMessage<MemberHealth> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 9);
+  messageDesc(file_holdfast_v1_cluster, 11);
 
 /**
  * AddMemberRequest identifies a running node that is waiting to join the cluster.
@@ -638,7 +696,7 @@ export type AddMemberRequest = Message<"holdfast.v1.AddMemberRequest"> & {
  * Use `create(AddMemberRequestSchema)` to create a new message.
  */
 export const AddMemberRequestSchema: GenMessage<AddMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 10);
+  messageDesc(file_holdfast_v1_cluster, 12);
 
 /**
  * AddMemberResponse confirms that the node was added.
@@ -659,7 +717,7 @@ export type AddMemberResponse = Message<"holdfast.v1.AddMemberResponse"> & {
  * Use `create(AddMemberResponseSchema)` to create a new message.
  */
 export const AddMemberResponseSchema: GenMessage<AddMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 11);
+  messageDesc(file_holdfast_v1_cluster, 13);
 
 /**
  * PromoteMemberRequest identifies the learner to promote.
@@ -680,7 +738,7 @@ export type PromoteMemberRequest = Message<"holdfast.v1.PromoteMemberRequest"> &
  * Use `create(PromoteMemberRequestSchema)` to create a new message.
  */
 export const PromoteMemberRequestSchema: GenMessage<PromoteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 12);
+  messageDesc(file_holdfast_v1_cluster, 14);
 
 /**
  * PromoteMemberResponse confirms that the node is a voter.
@@ -695,7 +753,7 @@ export type PromoteMemberResponse = Message<"holdfast.v1.PromoteMemberResponse">
  * Use `create(PromoteMemberResponseSchema)` to create a new message.
  */
 export const PromoteMemberResponseSchema: GenMessage<PromoteMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 13);
+  messageDesc(file_holdfast_v1_cluster, 15);
 
 /**
  * RemoveMemberRequest identifies the member to remove.
@@ -716,7 +774,7 @@ export type RemoveMemberRequest = Message<"holdfast.v1.RemoveMemberRequest"> & {
  * Use `create(RemoveMemberRequestSchema)` to create a new message.
  */
 export const RemoveMemberRequestSchema: GenMessage<RemoveMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 14);
+  messageDesc(file_holdfast_v1_cluster, 16);
 
 /**
  * RemoveMemberResponse confirms that the node is no longer a member.
@@ -731,7 +789,7 @@ export type RemoveMemberResponse = Message<"holdfast.v1.RemoveMemberResponse"> &
  * Use `create(RemoveMemberResponseSchema)` to create a new message.
  */
 export const RemoveMemberResponseSchema: GenMessage<RemoveMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 15);
+  messageDesc(file_holdfast_v1_cluster, 17);
 
 /**
  * TransferLeadershipRequest selects the next leader.
@@ -752,7 +810,7 @@ export type TransferLeadershipRequest = Message<"holdfast.v1.TransferLeadershipR
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 16);
+  messageDesc(file_holdfast_v1_cluster, 18);
 
 /**
  * TransferLeadershipResponse identifies the new leader.
@@ -773,7 +831,7 @@ export type TransferLeadershipResponse = Message<"holdfast.v1.TransferLeadership
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 17);
+  messageDesc(file_holdfast_v1_cluster, 19);
 
 /**
  * StandbyStatus is a standby's report on its own state.
@@ -809,7 +867,7 @@ export type StandbyStatus = Message<"holdfast.v1.StandbyStatus"> & {
  * Use `create(StandbyStatusSchema)` to create a new message.
  */
 export const StandbyStatusSchema: GenMessage<StandbyStatus> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 18);
+  messageDesc(file_holdfast_v1_cluster, 20);
 
 /**
  * PromoteStandbyRequest configures a promotion.
@@ -858,7 +916,7 @@ export type PromoteStandbyRequest = Message<"holdfast.v1.PromoteStandbyRequest">
  * Use `create(PromoteStandbyRequestSchema)` to create a new message.
  */
 export const PromoteStandbyRequestSchema: GenMessage<PromoteStandbyRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 19);
+  messageDesc(file_holdfast_v1_cluster, 21);
 
 /**
  * PromoteStandbyResponse describes the standby that was chosen.
@@ -914,7 +972,7 @@ export type PromoteStandbyResponse = Message<"holdfast.v1.PromoteStandbyResponse
  * Use `create(PromoteStandbyResponseSchema)` to create a new message.
  */
 export const PromoteStandbyResponseSchema: GenMessage<PromoteStandbyResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 20);
+  messageDesc(file_holdfast_v1_cluster, 22);
 
 /**
  * FindingSeverity says how urgent a finding is. WARNING, FAILURE and UNKNOWN make
@@ -1138,6 +1196,18 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof TransferLeadershipRequestSchema;
     output: typeof TransferLeadershipResponseSchema;
+  },
+  /**
+   * EndGracePeriod lets the cluster grant locks at once (HF-23.10). It is safe only if no client can still
+   * trust a lock that the cluster has forgotten. It requires the `admin` action, and succeeds without effect
+   * if there is no grace period.
+   *
+   * @generated from rpc holdfast.v1.ClusterService.EndGracePeriod
+   */
+  endGracePeriod: {
+    methodKind: "unary";
+    input: typeof EndGracePeriodRequestSchema;
+    output: typeof EndGracePeriodResponseSchema;
   },
   /**
    * PromoteStandby starts a new epoch from the most advanced reachable standby, which ends all

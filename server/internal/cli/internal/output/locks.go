@@ -1,13 +1,18 @@
 package output
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
@@ -96,7 +101,7 @@ func Blocker(b *holdfastv1.Blocker) string {
 	case holdfastv1.BlockerKind_BLOCKER_KIND_TOMBSTONE:
 		return fmt.Sprintf("%s: minimum hold or lock delay left by grant %d", lock, b.GetGrantId())
 	case holdfastv1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD:
-		return "the cluster was recovered, and grants no locks for another " + Duration(b.GetExpiresIn())
+		return GracePeriod(b.GetReason(), b.GetExpiresIn())
 	case holdfastv1.BlockerKind_BLOCKER_KIND_DECLARATION:
 		return fmt.Sprintf("%s: deferred for the declared job of %s", lock, OwnerName(b.GetSessionId(), Printable(b.GetOwner())))
 	case holdfastv1.BlockerKind_BLOCKER_KIND_FREEZE:
@@ -107,6 +112,12 @@ func Blocker(b *holdfastv1.Blocker) string {
 		return fmt.Sprintf("%s: held by %s, grant %d", lock,
 			OwnerName(b.GetSessionId(), Printable(b.GetOwner())), b.GetGrantId())
 	}
+}
+
+// GracePeriod describes the grace period. reason is empty if the server does not report one.
+func GracePeriod(reason string, remaining *durationpb.Duration) string {
+	return fmt.Sprintf("grace period: %s, so no locks are granted for another %s",
+		Printable(cmp.Or(reason, activity.GraceReason(locktable.GraceAfterRecovery))), Duration(remaining))
 }
 
 // Cycle formats a deadlock as "s1 waits for b (X); s2 waits for a (X)".

@@ -30,7 +30,7 @@ var allCommands = []locktable.Command{
 	&locktable.Acquire{}, &locktable.Release{}, &locktable.Convert{}, &locktable.Renew{}, &locktable.Cancel{},
 	&locktable.RequestRelease{}, &locktable.ClearTombstone{}, &locktable.Freeze{}, &locktable.Thaw{},
 	&locktable.RevokeGrant{}, &locktable.RevokeSession{}, &locktable.SetLimits{}, &locktable.SetSemantics{},
-	&locktable.Recover{}, &locktable.SetMemoryFull{}, &locktable.SetCapacity{},
+	&locktable.BeginTerm{}, &locktable.EndGrace{}, &locktable.Recover{}, &locktable.SetMemoryFull{}, &locktable.SetCapacity{},
 	&locktable.SetPolicy{}, &locktable.CreateToken{}, &locktable.RevokeToken{}, &locktable.RecordAction{},
 	&locktable.EnableSharding{}, &locktable.AttachDirectory{}, &locktable.SetPlacement{}, &locktable.ImportTombstones{}, &locktable.Reconcile{},
 	&locktable.UpdateDirectory{}, &locktable.SyncTokens{},
@@ -100,11 +100,14 @@ func filled(c locktable.Command, seed int64) locktable.Command {
 	return decodable(v)
 }
 
-// decodable returns the command that v points to, with any semantics version lowered to one that
+// decodable returns the command that v points to, with any semantics version or grace cause lowered to one that
 // Decode accepts.
 func decodable(v reflect.Value) locktable.Command {
 	if c, ok := v.Interface().(*locktable.SetSemantics); ok {
 		c.Version = min(c.Version, locktable.MaxSemanticsVersion)
+	}
+	if c, ok := v.Interface().(*locktable.BeginTerm); ok {
+		c.StartGrace = min(c.StartGrace, locktable.GraceAfterRevert)
 	}
 	return v.Interface().(locktable.Command)
 }
@@ -145,7 +148,7 @@ func TestRoundTripSingleField(t *testing.T) {
 			v := reflect.New(reflect.TypeOf(c).Elem())
 			seed := int64(40)
 			fill(v.Elem().FieldByIndex(path), &seed)
-			want := Entry{Version: 1, Commands: []locktable.Command{decodable(v)}}
+			want := Entry{Version: c.MinVersion(), Commands: []locktable.Command{decodable(v)}}
 			if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v, want %+v", got.Commands[0], want.Commands[0])
 			}
@@ -322,6 +325,11 @@ func randomEntry(random *rand.Rand) Entry {
 		c := reflect.New(reflect.TypeOf(allCommands[random.IntN(len(allCommands))]).Elem())
 		randomFields(random, c.Elem())
 		e.Commands = append(e.Commands, decodable(c))
+	}
+	for _, c := range e.Commands {
+		if c.MinVersion() > max(e.Version, 1) {
+			e.Version = c.MinVersion()
+		}
 	}
 	return e
 }

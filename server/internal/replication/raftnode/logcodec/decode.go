@@ -198,6 +198,14 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 				version, locktable.MaxSemanticsVersion)
 		}
 		return &locktable.SetSemantics{Version: c.SetSemantics.Version}
+	case *logv1.Command_BeginTerm:
+		m := c.BeginTerm
+		if m.StartGrace > uint32(locktable.GraceAfterRevert) {
+			d.err = datadir.UnsupportedVersionf("entry has the unknown grace cause %d", m.StartGrace)
+		}
+		return &locktable.BeginTerm{TokenFloor: m.TokenFloor, GracePeriod: m.GracePeriodMs, StartGrace: locktable.GraceCause(m.StartGrace)}
+	case *logv1.Command_EndGrace:
+		return &locktable.EndGrace{Principal: principal, Groups: groups}
 	case *logv1.Command_Recover:
 		return &locktable.Recover{
 			Epoch: c.Recover.Epoch, SessionKey: c.Recover.SessionKey, Grace: c.Recover.GraceMs, TokenOffset: c.Recover.TokenOffset,

@@ -167,6 +167,12 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		}}
 	case *locktable.SetSemantics:
 		m.Command = &logv1.Command_SetSemantics{SetSemantics: &logv1.SetSemantics{Version: c.Version}}
+	case *locktable.BeginTerm:
+		m.Command = &logv1.Command_BeginTerm{BeginTerm: &logv1.BeginTerm{
+			TokenFloor: c.TokenFloor, GracePeriodMs: c.GracePeriod, StartGrace: uint32(c.StartGrace),
+		}}
+	case *locktable.EndGrace:
+		m.Command = &logv1.Command_EndGrace{EndGrace: &logv1.EndGrace{}}
 	case *locktable.Recover:
 		m.Command = &logv1.Command_Recover{Recover: &logv1.Recover{
 			Epoch: c.Epoch, SessionKey: c.SessionKey, GraceMs: c.Grace, TokenOffset: c.TokenOffset,

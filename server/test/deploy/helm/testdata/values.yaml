@@ -12,6 +12,7 @@ gateways:
   resources:
     requests: {cpu: 100m, memory: 64Mi}
 config:
+  grace_period: 0s
   log: {format: text}
   autopilot: {stabilization: 1s, failure_timeout: 5s}
 policy:

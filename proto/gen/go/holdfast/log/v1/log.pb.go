@@ -134,6 +134,8 @@ type Command struct {
 	//	*Command_ClearTombstone
 	//	*Command_Freeze
 	//	*Command_Thaw
+	//	*Command_BeginTerm
+	//	*Command_EndGrace
 	//	*Command_EnableSharding
 	//	*Command_AttachDirectory
 	//	*Command_SetPlacement
@@ -413,6 +415,24 @@ func (x *Command) GetThaw() *Thaw {
 	return nil
 }
 
+func (x *Command) GetBeginTerm() *BeginTerm {
+	if x != nil {
+		if x, ok := x.Command.(*Command_BeginTerm); ok {
+			return x.BeginTerm
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEndGrace() *EndGrace {
+	if x != nil {
+		if x, ok := x.Command.(*Command_EndGrace); ok {
+			return x.EndGrace
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetEnableSharding() *EnableSharding {
 	if x != nil {
 		if x, ok := x.Command.(*Command_EnableSharding); ok {
@@ -600,6 +620,16 @@ type Command_Thaw struct {
 	Thaw *Thaw `protobuf:"bytes,43,opt,name=thaw,proto3,oneof"`
 }
 
+type Command_BeginTerm struct {
+	// Raise the counters to the clock.
+	BeginTerm *BeginTerm `protobuf:"bytes,70,opt,name=begin_term,json=beginTerm,proto3,oneof"`
+}
+
+type Command_EndGrace struct {
+	// End the grace period.
+	EndGrace *EndGrace `protobuf:"bytes,71,opt,name=end_grace,json=endGrace,proto3,oneof"`
+}
+
 type Command_EnableSharding struct {
 	// Make the cluster one of several that divide the namespaces among them.
 	EnableSharding *EnableSharding `protobuf:"bytes,50,opt,name=enable_sharding,json=enableSharding,proto3,oneof"`
@@ -682,6 +712,10 @@ func (*Command_ClearTombstone) isCommand_Command() {}
 func (*Command_Freeze) isCommand_Command() {}
 
 func (*Command_Thaw) isCommand_Command() {}
+
+func (*Command_BeginTerm) isCommand_Command() {}
+
+func (*Command_EndGrace) isCommand_Command() {}
 
 func (*Command_EnableSharding) isCommand_Command() {}
 
@@ -1955,6 +1989,107 @@ func (x *SetSemantics) GetVersion() uint32 {
 	return 0
 }
 
+// BeginTerm is in the first entry of every term, from semantics version 2 (HF-6.5).
+type BeginTerm struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Later fencing tokens and session numbers exceed this value.
+	TokenFloor uint64 `protobuf:"varint,1,opt,name=token_floor,json=tokenFloor,proto3" json:"token_floor,omitempty"`
+	// Length of the grace periods that start in this term, in milliseconds.
+	GracePeriodMs int64 `protobuf:"varint,2,opt,name=grace_period_ms,json=gracePeriodMs,proto3" json:"grace_period_ms,omitempty"`
+	// The holdfast.v1.GraceCause of a grace period that starts now, or 0.
+	StartGrace    uint32 `protobuf:"varint,3,opt,name=start_grace,json=startGrace,proto3" json:"start_grace,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginTerm) Reset() {
+	*x = BeginTerm{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginTerm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginTerm) ProtoMessage() {}
+
+func (x *BeginTerm) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginTerm.ProtoReflect.Descriptor instead.
+func (*BeginTerm) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *BeginTerm) GetTokenFloor() uint64 {
+	if x != nil {
+		return x.TokenFloor
+	}
+	return 0
+}
+
+func (x *BeginTerm) GetGracePeriodMs() int64 {
+	if x != nil {
+		return x.GracePeriodMs
+	}
+	return 0
+}
+
+func (x *BeginTerm) GetStartGrace() uint32 {
+	if x != nil {
+		return x.StartGrace
+	}
+	return 0
+}
+
+// EndGrace ends the grace period, from semantics version 2 (HF-23.10).
+type EndGrace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndGrace) Reset() {
+	*x = EndGrace{}
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndGrace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndGrace) ProtoMessage() {}
+
+func (x *EndGrace) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndGrace.ProtoReflect.Descriptor instead.
+func (*EndGrace) Descriptor() ([]byte, []int) {
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{18}
+}
+
 // Recover starts a new incarnation of the cluster (HF-23.1).
 type Recover struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1972,7 +2107,7 @@ type Recover struct {
 
 func (x *Recover) Reset() {
 	*x = Recover{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[17]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2119,7 @@ func (x *Recover) String() string {
 func (*Recover) ProtoMessage() {}
 
 func (x *Recover) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[17]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2132,7 @@ func (x *Recover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recover.ProtoReflect.Descriptor instead.
 func (*Recover) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Recover) GetEpoch() uint32 {
@@ -2039,7 +2174,7 @@ type SetMemoryFull struct {
 
 func (x *SetMemoryFull) Reset() {
 	*x = SetMemoryFull{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[18]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +2186,7 @@ func (x *SetMemoryFull) String() string {
 func (*SetMemoryFull) ProtoMessage() {}
 
 func (x *SetMemoryFull) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[18]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +2199,7 @@ func (x *SetMemoryFull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMemoryFull.ProtoReflect.Descriptor instead.
 func (*SetMemoryFull) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SetMemoryFull) GetFull() bool {
@@ -2087,7 +2222,7 @@ type SetCapacity struct {
 
 func (x *SetCapacity) Reset() {
 	*x = SetCapacity{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2234,7 @@ func (x *SetCapacity) String() string {
 func (*SetCapacity) ProtoMessage() {}
 
 func (x *SetCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[19]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2247,7 @@ func (x *SetCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetCapacity.ProtoReflect.Descriptor instead.
 func (*SetCapacity) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetCapacity) GetBytes() uint64 {
@@ -2146,7 +2281,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +2293,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[20]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +2306,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetPolicy) GetPolicy() []byte {
@@ -2221,7 +2356,7 @@ type CreateToken struct {
 
 func (x *CreateToken) Reset() {
 	*x = CreateToken{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2368,7 @@ func (x *CreateToken) String() string {
 func (*CreateToken) ProtoMessage() {}
 
 func (x *CreateToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[21]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2381,7 @@ func (x *CreateToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateToken.ProtoReflect.Descriptor instead.
 func (*CreateToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CreateToken) GetId() string {
@@ -2295,7 +2430,7 @@ type RevokeToken struct {
 
 func (x *RevokeToken) Reset() {
 	*x = RevokeToken{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2442,7 @@ func (x *RevokeToken) String() string {
 func (*RevokeToken) ProtoMessage() {}
 
 func (x *RevokeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[22]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2455,7 @@ func (x *RevokeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeToken.ProtoReflect.Descriptor instead.
 func (*RevokeToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RevokeToken) GetId() string {
@@ -2347,7 +2482,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2359,7 +2494,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[23]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2372,7 +2507,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -2422,7 +2557,7 @@ type RequestRelease struct {
 
 func (x *RequestRelease) Reset() {
 	*x = RequestRelease{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2569,7 @@ func (x *RequestRelease) String() string {
 func (*RequestRelease) ProtoMessage() {}
 
 func (x *RequestRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[24]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2447,7 +2582,7 @@ func (x *RequestRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestRelease.ProtoReflect.Descriptor instead.
 func (*RequestRelease) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RequestRelease) GetGrantId() int64 {
@@ -2500,7 +2635,7 @@ type ClearTombstone struct {
 
 func (x *ClearTombstone) Reset() {
 	*x = ClearTombstone{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2647,7 @@ func (x *ClearTombstone) String() string {
 func (*ClearTombstone) ProtoMessage() {}
 
 func (x *ClearTombstone) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[25]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2660,7 @@ func (x *ClearTombstone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearTombstone.ProtoReflect.Descriptor instead.
 func (*ClearTombstone) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ClearTombstone) GetGrantId() int64 {
@@ -2564,7 +2699,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2576,7 +2711,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[26]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2589,7 +2724,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Freeze) GetNamespace() string {
@@ -2626,7 +2761,7 @@ type Thaw struct {
 
 func (x *Thaw) Reset() {
 	*x = Thaw{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +2773,7 @@ func (x *Thaw) String() string {
 func (*Thaw) ProtoMessage() {}
 
 func (x *Thaw) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[27]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +2786,7 @@ func (x *Thaw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thaw.ProtoReflect.Descriptor instead.
 func (*Thaw) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{27}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Thaw) GetNamespace() string {
@@ -2681,7 +2816,7 @@ type Declaration struct {
 
 func (x *Declaration) Reset() {
 	*x = Declaration{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2693,7 +2828,7 @@ func (x *Declaration) String() string {
 func (*Declaration) ProtoMessage() {}
 
 func (x *Declaration) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[28]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2706,7 +2841,7 @@ func (x *Declaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declaration.ProtoReflect.Descriptor instead.
 func (*Declaration) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{28}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Declaration) GetId() string {
@@ -2736,7 +2871,7 @@ type EnableSharding struct {
 
 func (x *EnableSharding) Reset() {
 	*x = EnableSharding{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2748,7 +2883,7 @@ func (x *EnableSharding) String() string {
 func (*EnableSharding) ProtoMessage() {}
 
 func (x *EnableSharding) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[29]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2761,7 +2896,7 @@ func (x *EnableSharding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableSharding.ProtoReflect.Descriptor instead.
 func (*EnableSharding) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{29}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EnableSharding) GetName() string {
@@ -2793,7 +2928,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +2940,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[30]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +2953,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{30}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Fence) GetEpoch() uint32 {
@@ -2857,7 +2992,7 @@ type AttachDirectory struct {
 
 func (x *AttachDirectory) Reset() {
 	*x = AttachDirectory{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2869,7 +3004,7 @@ func (x *AttachDirectory) String() string {
 func (*AttachDirectory) ProtoMessage() {}
 
 func (x *AttachDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[31]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2882,7 +3017,7 @@ func (x *AttachDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachDirectory.ProtoReflect.Descriptor instead.
 func (*AttachDirectory) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{31}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AttachDirectory) GetFence() *Fence {
@@ -2931,7 +3066,7 @@ type SetPlacement struct {
 
 func (x *SetPlacement) Reset() {
 	*x = SetPlacement{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3078,7 @@ func (x *SetPlacement) String() string {
 func (*SetPlacement) ProtoMessage() {}
 
 func (x *SetPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[32]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3091,7 @@ func (x *SetPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlacement.ProtoReflect.Descriptor instead.
 func (*SetPlacement) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{32}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetPlacement) GetFence() *Fence {
@@ -3038,7 +3173,7 @@ type ImportTombstones struct {
 
 func (x *ImportTombstones) Reset() {
 	*x = ImportTombstones{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3185,7 @@ func (x *ImportTombstones) String() string {
 func (*ImportTombstones) ProtoMessage() {}
 
 func (x *ImportTombstones) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[33]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3198,7 @@ func (x *ImportTombstones) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTombstones.ProtoReflect.Descriptor instead.
 func (*ImportTombstones) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{33}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ImportTombstones) GetFence() *Fence {
@@ -3128,7 +3263,7 @@ type Reconcile struct {
 
 func (x *Reconcile) Reset() {
 	*x = Reconcile{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3275,7 @@ func (x *Reconcile) String() string {
 func (*Reconcile) ProtoMessage() {}
 
 func (x *Reconcile) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[34]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3288,7 @@ func (x *Reconcile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconcile.ProtoReflect.Descriptor instead.
 func (*Reconcile) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{34}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Reconcile) GetFence() *Fence {
@@ -3183,7 +3318,7 @@ type UpdateDirectory struct {
 
 func (x *UpdateDirectory) Reset() {
 	*x = UpdateDirectory{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3195,7 +3330,7 @@ func (x *UpdateDirectory) String() string {
 func (*UpdateDirectory) ProtoMessage() {}
 
 func (x *UpdateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[35]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3208,7 +3343,7 @@ func (x *UpdateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateDirectory.ProtoReflect.Descriptor instead.
 func (*UpdateDirectory) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{35}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UpdateDirectory) GetExpectedRevision() uint64 {
@@ -3238,7 +3373,7 @@ type DirectoryRecord struct {
 
 func (x *DirectoryRecord) Reset() {
 	*x = DirectoryRecord{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3250,7 +3385,7 @@ func (x *DirectoryRecord) String() string {
 func (*DirectoryRecord) ProtoMessage() {}
 
 func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[36]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3263,7 +3398,7 @@ func (x *DirectoryRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryRecord.ProtoReflect.Descriptor instead.
 func (*DirectoryRecord) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{36}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DirectoryRecord) GetKey() string {
@@ -3293,7 +3428,7 @@ type SyncTokens struct {
 
 func (x *SyncTokens) Reset() {
 	*x = SyncTokens{}
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[37]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3440,7 @@ func (x *SyncTokens) String() string {
 func (*SyncTokens) ProtoMessage() {}
 
 func (x *SyncTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_log_v1_log_proto_msgTypes[37]
+	mi := &file_holdfast_log_v1_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3453,7 @@ func (x *SyncTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncTokens.ProtoReflect.Descriptor instead.
 func (*SyncTokens) Descriptor() ([]byte, []int) {
-	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{37}
+	return file_holdfast_log_v1_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SyncTokens) GetFence() *Fence {
@@ -3344,7 +3479,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x11semantics_version\x18\x01 \x01(\rR\x10semanticsVersion\x12\x19\n" +
 	"\bstamp_ms\x18\x02 \x01(\x03R\astampMs\x124\n" +
 	"\bcommands\x18\x03 \x03(\v2\x18.holdfast.log.v1.CommandR\bcommands\x12\x1a\n" +
-	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xbe\x10\n" +
+	"\bproposal\x18\x04 \x01(\x06R\bproposal\"\xb5\x11\n" +
 	"\aCommand\x12!\n" +
 	"\tprincipal\x18\x01 \x01(\tH\x01R\tprincipal\x88\x01\x01\x12\x16\n" +
 	"\x06groups\x18\x14 \x03(\tR\x06groups\x12A\n" +
@@ -3374,7 +3509,10 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x0frequest_release\x18( \x01(\v2\x1f.holdfast.log.v1.RequestReleaseH\x00R\x0erequestRelease\x12J\n" +
 	"\x0fclear_tombstone\x18) \x01(\v2\x1f.holdfast.log.v1.ClearTombstoneH\x00R\x0eclearTombstone\x121\n" +
 	"\x06freeze\x18* \x01(\v2\x17.holdfast.log.v1.FreezeH\x00R\x06freeze\x12+\n" +
-	"\x04thaw\x18+ \x01(\v2\x15.holdfast.log.v1.ThawH\x00R\x04thaw\x12J\n" +
+	"\x04thaw\x18+ \x01(\v2\x15.holdfast.log.v1.ThawH\x00R\x04thaw\x12;\n" +
+	"\n" +
+	"begin_term\x18F \x01(\v2\x1a.holdfast.log.v1.BeginTermH\x00R\tbeginTerm\x128\n" +
+	"\tend_grace\x18G \x01(\v2\x19.holdfast.log.v1.EndGraceH\x00R\bendGrace\x12J\n" +
 	"\x0fenable_sharding\x182 \x01(\v2\x1f.holdfast.log.v1.EnableShardingH\x00R\x0eenableSharding\x12M\n" +
 	"\x10attach_directory\x183 \x01(\v2 .holdfast.log.v1.AttachDirectoryH\x00R\x0fattachDirectory\x12D\n" +
 	"\rset_placement\x184 \x01(\v2\x1d.holdfast.log.v1.SetPlacementH\x00R\fsetPlacement\x12:\n" +
@@ -3497,7 +3635,15 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x12grants_per_session\x18\x02 \x01(\rR\x10grantsPerSession\x124\n" +
 	"\x16sessions_per_principal\x18\x03 \x01(\rR\x14sessionsPerPrincipal\"(\n" +
 	"\fSetSemantics\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\"~\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"u\n" +
+	"\tBeginTerm\x12\x1f\n" +
+	"\vtoken_floor\x18\x01 \x01(\x04R\n" +
+	"tokenFloor\x12&\n" +
+	"\x0fgrace_period_ms\x18\x02 \x01(\x03R\rgracePeriodMs\x12\x1f\n" +
+	"\vstart_grace\x18\x03 \x01(\rR\n" +
+	"startGrace\"\n" +
+	"\n" +
+	"\bEndGrace\"~\n" +
 	"\aRecover\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\rR\x05epoch\x12\x1f\n" +
 	"\vsession_key\x18\x02 \x01(\x06R\n" +
@@ -3609,7 +3755,7 @@ func file_holdfast_log_v1_log_proto_rawDescGZIP() []byte {
 	return file_holdfast_log_v1_log_proto_rawDescData
 }
 
-var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_holdfast_log_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*Entry)(nil),            // 0: holdfast.log.v1.Entry
 	(*Command)(nil),          // 1: holdfast.log.v1.Command
@@ -3628,27 +3774,29 @@ var file_holdfast_log_v1_log_proto_goTypes = []any{
 	(*RevokeSession)(nil),    // 14: holdfast.log.v1.RevokeSession
 	(*SetLimits)(nil),        // 15: holdfast.log.v1.SetLimits
 	(*SetSemantics)(nil),     // 16: holdfast.log.v1.SetSemantics
-	(*Recover)(nil),          // 17: holdfast.log.v1.Recover
-	(*SetMemoryFull)(nil),    // 18: holdfast.log.v1.SetMemoryFull
-	(*SetCapacity)(nil),      // 19: holdfast.log.v1.SetCapacity
-	(*SetPolicy)(nil),        // 20: holdfast.log.v1.SetPolicy
-	(*CreateToken)(nil),      // 21: holdfast.log.v1.CreateToken
-	(*RevokeToken)(nil),      // 22: holdfast.log.v1.RevokeToken
-	(*RecordAction)(nil),     // 23: holdfast.log.v1.RecordAction
-	(*RequestRelease)(nil),   // 24: holdfast.log.v1.RequestRelease
-	(*ClearTombstone)(nil),   // 25: holdfast.log.v1.ClearTombstone
-	(*Freeze)(nil),           // 26: holdfast.log.v1.Freeze
-	(*Thaw)(nil),             // 27: holdfast.log.v1.Thaw
-	(*Declaration)(nil),      // 28: holdfast.log.v1.Declaration
-	(*EnableSharding)(nil),   // 29: holdfast.log.v1.EnableSharding
-	(*Fence)(nil),            // 30: holdfast.log.v1.Fence
-	(*AttachDirectory)(nil),  // 31: holdfast.log.v1.AttachDirectory
-	(*SetPlacement)(nil),     // 32: holdfast.log.v1.SetPlacement
-	(*ImportTombstones)(nil), // 33: holdfast.log.v1.ImportTombstones
-	(*Reconcile)(nil),        // 34: holdfast.log.v1.Reconcile
-	(*UpdateDirectory)(nil),  // 35: holdfast.log.v1.UpdateDirectory
-	(*DirectoryRecord)(nil),  // 36: holdfast.log.v1.DirectoryRecord
-	(*SyncTokens)(nil),       // 37: holdfast.log.v1.SyncTokens
+	(*BeginTerm)(nil),        // 17: holdfast.log.v1.BeginTerm
+	(*EndGrace)(nil),         // 18: holdfast.log.v1.EndGrace
+	(*Recover)(nil),          // 19: holdfast.log.v1.Recover
+	(*SetMemoryFull)(nil),    // 20: holdfast.log.v1.SetMemoryFull
+	(*SetCapacity)(nil),      // 21: holdfast.log.v1.SetCapacity
+	(*SetPolicy)(nil),        // 22: holdfast.log.v1.SetPolicy
+	(*CreateToken)(nil),      // 23: holdfast.log.v1.CreateToken
+	(*RevokeToken)(nil),      // 24: holdfast.log.v1.RevokeToken
+	(*RecordAction)(nil),     // 25: holdfast.log.v1.RecordAction
+	(*RequestRelease)(nil),   // 26: holdfast.log.v1.RequestRelease
+	(*ClearTombstone)(nil),   // 27: holdfast.log.v1.ClearTombstone
+	(*Freeze)(nil),           // 28: holdfast.log.v1.Freeze
+	(*Thaw)(nil),             // 29: holdfast.log.v1.Thaw
+	(*Declaration)(nil),      // 30: holdfast.log.v1.Declaration
+	(*EnableSharding)(nil),   // 31: holdfast.log.v1.EnableSharding
+	(*Fence)(nil),            // 32: holdfast.log.v1.Fence
+	(*AttachDirectory)(nil),  // 33: holdfast.log.v1.AttachDirectory
+	(*SetPlacement)(nil),     // 34: holdfast.log.v1.SetPlacement
+	(*ImportTombstones)(nil), // 35: holdfast.log.v1.ImportTombstones
+	(*Reconcile)(nil),        // 36: holdfast.log.v1.Reconcile
+	(*UpdateDirectory)(nil),  // 37: holdfast.log.v1.UpdateDirectory
+	(*DirectoryRecord)(nil),  // 38: holdfast.log.v1.DirectoryRecord
+	(*SyncTokens)(nil),       // 39: holdfast.log.v1.SyncTokens
 }
 var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.log.v1.Entry.commands:type_name -> holdfast.log.v1.Command
@@ -3664,42 +3812,44 @@ var file_holdfast_log_v1_log_proto_depIdxs = []int32{
 	14, // 10: holdfast.log.v1.Command.revoke_session:type_name -> holdfast.log.v1.RevokeSession
 	15, // 11: holdfast.log.v1.Command.set_limits:type_name -> holdfast.log.v1.SetLimits
 	16, // 12: holdfast.log.v1.Command.set_semantics:type_name -> holdfast.log.v1.SetSemantics
-	17, // 13: holdfast.log.v1.Command.recover:type_name -> holdfast.log.v1.Recover
+	19, // 13: holdfast.log.v1.Command.recover:type_name -> holdfast.log.v1.Recover
 	2,  // 14: holdfast.log.v1.Command.bootstrap:type_name -> holdfast.log.v1.Bootstrap
-	18, // 15: holdfast.log.v1.Command.set_memory_full:type_name -> holdfast.log.v1.SetMemoryFull
-	19, // 16: holdfast.log.v1.Command.set_capacity:type_name -> holdfast.log.v1.SetCapacity
-	20, // 17: holdfast.log.v1.Command.set_policy:type_name -> holdfast.log.v1.SetPolicy
-	21, // 18: holdfast.log.v1.Command.create_token:type_name -> holdfast.log.v1.CreateToken
-	22, // 19: holdfast.log.v1.Command.revoke_token:type_name -> holdfast.log.v1.RevokeToken
-	23, // 20: holdfast.log.v1.Command.record_action:type_name -> holdfast.log.v1.RecordAction
-	24, // 21: holdfast.log.v1.Command.request_release:type_name -> holdfast.log.v1.RequestRelease
-	25, // 22: holdfast.log.v1.Command.clear_tombstone:type_name -> holdfast.log.v1.ClearTombstone
-	26, // 23: holdfast.log.v1.Command.freeze:type_name -> holdfast.log.v1.Freeze
-	27, // 24: holdfast.log.v1.Command.thaw:type_name -> holdfast.log.v1.Thaw
-	29, // 25: holdfast.log.v1.Command.enable_sharding:type_name -> holdfast.log.v1.EnableSharding
-	31, // 26: holdfast.log.v1.Command.attach_directory:type_name -> holdfast.log.v1.AttachDirectory
-	32, // 27: holdfast.log.v1.Command.set_placement:type_name -> holdfast.log.v1.SetPlacement
-	34, // 28: holdfast.log.v1.Command.reconcile:type_name -> holdfast.log.v1.Reconcile
-	35, // 29: holdfast.log.v1.Command.update_directory:type_name -> holdfast.log.v1.UpdateDirectory
-	37, // 30: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
-	33, // 31: holdfast.log.v1.Command.import_tombstones:type_name -> holdfast.log.v1.ImportTombstones
-	3,  // 32: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
-	8,  // 33: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
-	8,  // 34: holdfast.log.v1.Acquire.enclosing:type_name -> holdfast.log.v1.GrantRef
-	28, // 35: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
-	8,  // 36: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
-	3,  // 37: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
-	30, // 38: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
-	30, // 39: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
-	30, // 40: holdfast.log.v1.ImportTombstones.fence:type_name -> holdfast.log.v1.Fence
-	30, // 41: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
-	36, // 42: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
-	30, // 43: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	20, // 15: holdfast.log.v1.Command.set_memory_full:type_name -> holdfast.log.v1.SetMemoryFull
+	21, // 16: holdfast.log.v1.Command.set_capacity:type_name -> holdfast.log.v1.SetCapacity
+	22, // 17: holdfast.log.v1.Command.set_policy:type_name -> holdfast.log.v1.SetPolicy
+	23, // 18: holdfast.log.v1.Command.create_token:type_name -> holdfast.log.v1.CreateToken
+	24, // 19: holdfast.log.v1.Command.revoke_token:type_name -> holdfast.log.v1.RevokeToken
+	25, // 20: holdfast.log.v1.Command.record_action:type_name -> holdfast.log.v1.RecordAction
+	26, // 21: holdfast.log.v1.Command.request_release:type_name -> holdfast.log.v1.RequestRelease
+	27, // 22: holdfast.log.v1.Command.clear_tombstone:type_name -> holdfast.log.v1.ClearTombstone
+	28, // 23: holdfast.log.v1.Command.freeze:type_name -> holdfast.log.v1.Freeze
+	29, // 24: holdfast.log.v1.Command.thaw:type_name -> holdfast.log.v1.Thaw
+	17, // 25: holdfast.log.v1.Command.begin_term:type_name -> holdfast.log.v1.BeginTerm
+	18, // 26: holdfast.log.v1.Command.end_grace:type_name -> holdfast.log.v1.EndGrace
+	31, // 27: holdfast.log.v1.Command.enable_sharding:type_name -> holdfast.log.v1.EnableSharding
+	33, // 28: holdfast.log.v1.Command.attach_directory:type_name -> holdfast.log.v1.AttachDirectory
+	34, // 29: holdfast.log.v1.Command.set_placement:type_name -> holdfast.log.v1.SetPlacement
+	36, // 30: holdfast.log.v1.Command.reconcile:type_name -> holdfast.log.v1.Reconcile
+	37, // 31: holdfast.log.v1.Command.update_directory:type_name -> holdfast.log.v1.UpdateDirectory
+	39, // 32: holdfast.log.v1.Command.sync_tokens:type_name -> holdfast.log.v1.SyncTokens
+	35, // 33: holdfast.log.v1.Command.import_tombstones:type_name -> holdfast.log.v1.ImportTombstones
+	3,  // 34: holdfast.log.v1.Acquire.claims:type_name -> holdfast.log.v1.Claim
+	8,  // 35: holdfast.log.v1.Acquire.parents:type_name -> holdfast.log.v1.GrantRef
+	8,  // 36: holdfast.log.v1.Acquire.enclosing:type_name -> holdfast.log.v1.GrantRef
+	30, // 37: holdfast.log.v1.Acquire.declaration:type_name -> holdfast.log.v1.Declaration
+	8,  // 38: holdfast.log.v1.Convert.parents:type_name -> holdfast.log.v1.GrantRef
+	3,  // 39: holdfast.log.v1.Declaration.claims:type_name -> holdfast.log.v1.Claim
+	32, // 40: holdfast.log.v1.AttachDirectory.fence:type_name -> holdfast.log.v1.Fence
+	32, // 41: holdfast.log.v1.SetPlacement.fence:type_name -> holdfast.log.v1.Fence
+	32, // 42: holdfast.log.v1.ImportTombstones.fence:type_name -> holdfast.log.v1.Fence
+	32, // 43: holdfast.log.v1.Reconcile.fence:type_name -> holdfast.log.v1.Fence
+	38, // 44: holdfast.log.v1.UpdateDirectory.records:type_name -> holdfast.log.v1.DirectoryRecord
+	32, // 45: holdfast.log.v1.SyncTokens.fence:type_name -> holdfast.log.v1.Fence
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_log_v1_log_proto_init() }
@@ -3732,6 +3882,8 @@ func file_holdfast_log_v1_log_proto_init() {
 		(*Command_ClearTombstone)(nil),
 		(*Command_Freeze)(nil),
 		(*Command_Thaw)(nil),
+		(*Command_BeginTerm)(nil),
+		(*Command_EndGrace)(nil),
 		(*Command_EnableSharding)(nil),
 		(*Command_AttachDirectory)(nil),
 		(*Command_SetPlacement)(nil),
@@ -3746,7 +3898,7 @@ func file_holdfast_log_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_log_v1_log_proto_rawDesc), len(file_holdfast_log_v1_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -244,7 +244,9 @@ type DescribeResponse struct {
 	// True if the node has a working leader and has caught up with it.
 	Ready bool `protobuf:"varint,50,opt,name=ready,proto3" json:"ready,omitempty"`
 	// Progress of the node's wait for a spare voter (HF-26.13).
-	Shutdown      Shutdown `protobuf:"varint,51,opt,name=shutdown,proto3,enum=holdfast.peer.v1.Shutdown" json:"shutdown,omitempty"`
+	Shutdown Shutdown `protobuf:"varint,51,opt,name=shutdown,proto3,enum=holdfast.peer.v1.Shutdown" json:"shutdown,omitempty"`
+	// The node's wall clock, as a Unix time in microseconds (HF-6.5).
+	ClockMicros   int64 `protobuf:"varint,60,opt,name=clock_micros,json=clockMicros,proto3" json:"clock_micros,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -440,6 +442,13 @@ func (x *DescribeResponse) GetShutdown() Shutdown {
 	return Shutdown_SHUTDOWN_UNSPECIFIED
 }
 
+func (x *DescribeResponse) GetClockMicros() int64 {
+	if x != nil {
+		return x.ClockMicros
+	}
+	return 0
+}
+
 // Founder is an initial member: a voter in the first Raft configuration of a cluster.
 type Founder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -585,6 +594,7 @@ type Call struct {
 	//	*Call_ClearTombstone
 	//	*Call_Freeze
 	//	*Call_Thaw
+	//	*Call_EndGracePeriod
 	Call isCall_Call `protobuf_oneof:"call"`
 	// The operations that the forwarding node traces.
 	Traces        []*TraceContext `protobuf:"bytes,14,rep,name=traces,proto3" json:"traces,omitempty"`
@@ -780,6 +790,15 @@ func (x *Call) GetThaw() *v1.ThawRequest {
 	return nil
 }
 
+func (x *Call) GetEndGracePeriod() *v1.EndGracePeriodRequest {
+	if x != nil {
+		if x, ok := x.Call.(*Call_EndGracePeriod); ok {
+			return x.EndGracePeriod
+		}
+	}
+	return nil
+}
+
 func (x *Call) GetTraces() []*TraceContext {
 	if x != nil {
 		return x.Traces
@@ -871,6 +890,11 @@ type Call_Thaw struct {
 	Thaw *v1.ThawRequest `protobuf:"bytes,43,opt,name=thaw,proto3,oneof"`
 }
 
+type Call_EndGracePeriod struct {
+	// A ClusterService.EndGracePeriod request.
+	EndGracePeriod *v1.EndGracePeriodRequest `protobuf:"bytes,70,opt,name=end_grace_period,json=endGracePeriod,proto3,oneof"`
+}
+
 func (*Call_Execute) isCall_Call() {}
 
 func (*Call_Operation) isCall_Call() {}
@@ -902,6 +926,8 @@ func (*Call_ClearTombstone) isCall_Call() {}
 func (*Call_Freeze) isCall_Call() {}
 
 func (*Call_Thaw) isCall_Call() {}
+
+func (*Call_EndGracePeriod) isCall_Call() {}
 
 // TraceContext identifies the span under which the leader traces one forwarded operation.
 type TraceContext struct {
@@ -1128,6 +1154,7 @@ type Reply struct {
 	//	*Reply_ClearTombstone
 	//	*Reply_Freeze
 	//	*Reply_Thaw
+	//	*Reply_EndGracePeriod
 	Reply isReply_Reply `protobuf_oneof:"reply"`
 	// In response to `abandon`, the ID of the implicit session that the acquire opened, if any.
 	AbandonedSessionId uint64 `protobuf:"varint,9,opt,name=abandoned_session_id,json=abandonedSessionId,proto3" json:"abandoned_session_id,omitempty"`
@@ -1316,6 +1343,15 @@ func (x *Reply) GetThaw() *v1.ThawResponse {
 	return nil
 }
 
+func (x *Reply) GetEndGracePeriod() *v1.EndGracePeriodResponse {
+	if x != nil {
+		if x, ok := x.Reply.(*Reply_EndGracePeriod); ok {
+			return x.EndGracePeriod
+		}
+	}
+	return nil
+}
+
 func (x *Reply) GetAbandonedSessionId() uint64 {
 	if x != nil {
 		return x.AbandonedSessionId
@@ -1407,6 +1443,11 @@ type Reply_Thaw struct {
 	Thaw *v1.ThawResponse `protobuf:"bytes,43,opt,name=thaw,proto3,oneof"`
 }
 
+type Reply_EndGracePeriod struct {
+	// Response to `end_grace_period`.
+	EndGracePeriod *v1.EndGracePeriodResponse `protobuf:"bytes,70,opt,name=end_grace_period,json=endGracePeriod,proto3,oneof"`
+}
+
 func (*Reply_Error) isReply_Reply() {}
 
 func (*Reply_Execute) isReply_Reply() {}
@@ -1438,6 +1479,8 @@ func (*Reply_ClearTombstone) isReply_Reply() {}
 func (*Reply_Freeze) isReply_Reply() {}
 
 func (*Reply_Thaw) isReply_Reply() {}
+
+func (*Reply_EndGracePeriod) isReply_Reply() {}
 
 // ForwardRequest is a batch of forwarded calls.
 type ForwardRequest struct {
@@ -3262,7 +3305,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xf9\x06\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\x9c\a\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -3292,14 +3335,15 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"settledIds\x121\n" +
 	"\x06backup\x18( \x01(\v2\x19.holdfast.v1.BackupStatusR\x06backup\x12\x14\n" +
 	"\x05ready\x182 \x01(\bR\x05ready\x126\n" +
-	"\bshutdown\x183 \x01(\x0e2\x1a.holdfast.peer.v1.ShutdownR\bshutdown\"E\n" +
+	"\bshutdown\x183 \x01(\x0e2\x1a.holdfast.peer.v1.ShutdownR\bshutdown\x12!\n" +
+	"\fclock_micros\x18< \x01(\x03R\vclockMicros\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"[\n" +
 	"\bIdentity\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x19\n" +
-	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xa5\t\n" +
+	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xf5\t\n" +
 	"\x04Call\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +
@@ -3319,7 +3363,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0frequest_release\x18( \x01(\v2\".holdfast.v1.RequestReleaseRequestH\x00R\x0erequestRelease\x12M\n" +
 	"\x0fclear_tombstone\x18) \x01(\v2\".holdfast.v1.ClearTombstoneRequestH\x00R\x0eclearTombstone\x124\n" +
 	"\x06freeze\x18* \x01(\v2\x1a.holdfast.v1.FreezeRequestH\x00R\x06freeze\x12.\n" +
-	"\x04thaw\x18+ \x01(\v2\x18.holdfast.v1.ThawRequestH\x00R\x04thaw\x126\n" +
+	"\x04thaw\x18+ \x01(\v2\x18.holdfast.v1.ThawRequestH\x00R\x04thaw\x12N\n" +
+	"\x10end_grace_period\x18F \x01(\v2\".holdfast.v1.EndGracePeriodRequestH\x00R\x0eendGracePeriod\x126\n" +
 	"\x06traces\x18\x0e \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06tracesB\x06\n" +
 	"\x04call\"n\n" +
 	"\fTraceContext\x12\x1c\n" +
@@ -3336,7 +3381,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eexpire_time_ms\x18\x05 \x01(\x03R\fexpireTimeMs\"=\n" +
 	"\aAbandon\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
-	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\xea\b\n" +
+	"\x05nonce\x18\x02 \x01(\tR\x05nonce\"\xbb\t\n" +
 	"\x05Reply\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1c.holdfast.v1.ExecuteResponseH\x00R\aexecute\x12<\n" +
@@ -3355,7 +3400,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x0frequest_release\x18( \x01(\v2#.holdfast.v1.RequestReleaseResponseH\x00R\x0erequestRelease\x12N\n" +
 	"\x0fclear_tombstone\x18) \x01(\v2#.holdfast.v1.ClearTombstoneResponseH\x00R\x0eclearTombstone\x125\n" +
 	"\x06freeze\x18* \x01(\v2\x1b.holdfast.v1.FreezeResponseH\x00R\x06freeze\x12/\n" +
-	"\x04thaw\x18+ \x01(\v2\x19.holdfast.v1.ThawResponseH\x00R\x04thaw\x120\n" +
+	"\x04thaw\x18+ \x01(\v2\x19.holdfast.v1.ThawResponseH\x00R\x04thaw\x12O\n" +
+	"\x10end_grace_period\x18F \x01(\v2#.holdfast.v1.EndGracePeriodResponseH\x00R\x0eendGracePeriod\x120\n" +
 	"\x14abandoned_session_id\x18\t \x01(\x04R\x12abandonedSessionIdB\a\n" +
 	"\x05reply\"o\n" +
 	"\x0eForwardRequest\x12,\n" +
@@ -3566,35 +3612,37 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*v1.ClearTombstoneRequest)(nil),      // 50: holdfast.v1.ClearTombstoneRequest
 	(*v1.FreezeRequest)(nil),              // 51: holdfast.v1.FreezeRequest
 	(*v1.ThawRequest)(nil),                // 52: holdfast.v1.ThawRequest
-	(*v1.Error)(nil),                      // 53: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 54: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 55: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 56: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 57: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 58: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 59: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 60: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 61: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 62: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 63: holdfast.v1.RevokeTokenResponse
-	(*v1.RequestReleaseResponse)(nil),     // 64: holdfast.v1.RequestReleaseResponse
-	(*v1.ClearTombstoneResponse)(nil),     // 65: holdfast.v1.ClearTombstoneResponse
-	(*v1.FreezeResponse)(nil),             // 66: holdfast.v1.FreezeResponse
-	(*v1.ThawResponse)(nil),               // 67: holdfast.v1.ThawResponse
-	(*durationpb.Duration)(nil),           // 68: google.protobuf.Duration
-	(*v1.AcquireRequest)(nil),             // 69: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 70: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 71: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 72: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 73: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 74: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 75: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 76: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 77: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 78: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 79: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 80: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 81: holdfast.v1.MemberEncryption
+	(*v1.EndGracePeriodRequest)(nil),      // 53: holdfast.v1.EndGracePeriodRequest
+	(*v1.Error)(nil),                      // 54: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 55: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 56: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 57: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 58: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 59: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 60: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 61: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 62: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 63: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 64: holdfast.v1.RevokeTokenResponse
+	(*v1.RequestReleaseResponse)(nil),     // 65: holdfast.v1.RequestReleaseResponse
+	(*v1.ClearTombstoneResponse)(nil),     // 66: holdfast.v1.ClearTombstoneResponse
+	(*v1.FreezeResponse)(nil),             // 67: holdfast.v1.FreezeResponse
+	(*v1.ThawResponse)(nil),               // 68: holdfast.v1.ThawResponse
+	(*v1.EndGracePeriodResponse)(nil),     // 69: holdfast.v1.EndGracePeriodResponse
+	(*durationpb.Duration)(nil),           // 70: google.protobuf.Duration
+	(*v1.AcquireRequest)(nil),             // 71: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 72: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 73: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 74: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 75: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 76: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 77: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 78: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 79: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 80: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 81: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 82: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 83: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	37, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
@@ -3619,84 +3667,86 @@ var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	50, // 19: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
 	51, // 20: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
 	52, // 21: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
-	7,  // 22: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
-	53, // 23: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	54, // 24: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	55, // 25: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	56, // 26: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	57, // 27: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	58, // 28: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	59, // 29: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	60, // 30: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	61, // 31: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	62, // 32: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	63, // 33: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	36, // 34: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
-	64, // 35: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
-	65, // 36: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
-	66, // 37: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
-	67, // 38: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
-	6,  // 39: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	68, // 40: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
-	10, // 41: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
-	5,  // 42: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	69, // 43: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	70, // 44: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
-	7,  // 45: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
-	68, // 46: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
-	53, // 47: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	71, // 48: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	72, // 49: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
-	5,  // 50: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	73, // 51: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	74, // 52: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	75, // 53: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	76, // 54: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	73, // 55: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	53, // 56: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	77, // 57: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	78, // 58: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	79, // 59: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	80, // 60: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	19, // 61: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	19, // 62: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	81, // 63: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	28, // 64: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
-	29, // 65: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
-	30, // 66: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
-	31, // 67: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
-	32, // 68: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
-	68, // 69: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
-	26, // 70: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
-	68, // 71: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
-	27, // 72: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
-	1,  // 73: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
-	1,  // 74: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
-	68, // 75: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
-	68, // 76: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
-	2,  // 77: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	11, // 78: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	13, // 79: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	15, // 80: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	17, // 81: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	20, // 82: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	33, // 83: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	22, // 84: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	24, // 85: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
-	3,  // 86: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	12, // 87: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	14, // 88: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	16, // 89: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	18, // 90: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	21, // 91: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	34, // 92: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	23, // 93: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	25, // 94: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
-	86, // [86:95] is the sub-list for method output_type
-	77, // [77:86] is the sub-list for method input_type
-	77, // [77:77] is the sub-list for extension type_name
-	77, // [77:77] is the sub-list for extension extendee
-	0,  // [0:77] is the sub-list for field type_name
+	53, // 22: holdfast.peer.v1.Call.end_grace_period:type_name -> holdfast.v1.EndGracePeriodRequest
+	7,  // 23: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
+	54, // 24: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	55, // 25: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	56, // 26: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	57, // 27: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	58, // 28: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	59, // 29: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	60, // 30: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	61, // 31: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	62, // 32: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	63, // 33: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	64, // 34: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	36, // 35: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	65, // 36: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
+	66, // 37: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
+	67, // 38: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
+	68, // 39: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
+	69, // 40: holdfast.peer.v1.Reply.end_grace_period:type_name -> holdfast.v1.EndGracePeriodResponse
+	6,  // 41: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
+	70, // 42: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
+	10, // 43: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
+	5,  // 44: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
+	71, // 45: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	72, // 46: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	7,  // 47: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
+	70, // 48: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
+	54, // 49: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	73, // 50: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	74, // 51: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	5,  // 52: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
+	75, // 53: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	76, // 54: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	77, // 55: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	78, // 56: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	75, // 57: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	54, // 58: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	79, // 59: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	80, // 60: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	81, // 61: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	82, // 62: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	19, // 63: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	19, // 64: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	83, // 65: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	28, // 66: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	29, // 67: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	30, // 68: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	31, // 69: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	32, // 70: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	70, // 71: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	26, // 72: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
+	70, // 73: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
+	27, // 74: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
+	1,  // 75: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
+	1,  // 76: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
+	70, // 77: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	70, // 78: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	2,  // 79: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	11, // 80: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	13, // 81: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	15, // 82: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	17, // 83: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	20, // 84: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	33, // 85: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	22, // 86: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	24, // 87: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
+	3,  // 88: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	12, // 89: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	14, // 90: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	16, // 91: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	18, // 92: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	21, // 93: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	34, // 94: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	23, // 95: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	25, // 96: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	88, // [88:97] is the sub-list for method output_type
+	79, // [79:88] is the sub-list for method input_type
+	79, // [79:79] is the sub-list for extension type_name
+	79, // [79:79] is the sub-list for extension extendee
+	0,  // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -3721,6 +3771,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Call_ClearTombstone)(nil),
 		(*Call_Freeze)(nil),
 		(*Call_Thaw)(nil),
+		(*Call_EndGracePeriod)(nil),
 	}
 	file_holdfast_peer_v1_peer_proto_msgTypes[8].OneofWrappers = []any{
 		(*Reply_Error)(nil),
@@ -3739,6 +3790,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*Reply_ClearTombstone)(nil),
 		(*Reply_Freeze)(nil),
 		(*Reply_Thaw)(nil),
+		(*Reply_EndGracePeriod)(nil),
 	}
 	file_holdfast_peer_v1_peer_proto_msgTypes[11].OneofWrappers = []any{
 		(*AwaitRequest_Acquire)(nil),

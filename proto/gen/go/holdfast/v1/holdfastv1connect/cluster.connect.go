@@ -53,6 +53,9 @@ const (
 	// ClusterServiceTransferLeadershipProcedure is the fully-qualified name of the ClusterService's
 	// TransferLeadership RPC.
 	ClusterServiceTransferLeadershipProcedure = "/holdfast.v1.ClusterService/TransferLeadership"
+	// ClusterServiceEndGracePeriodProcedure is the fully-qualified name of the ClusterService's
+	// EndGracePeriod RPC.
+	ClusterServiceEndGracePeriodProcedure = "/holdfast.v1.ClusterService/EndGracePeriod"
 	// ClusterServicePromoteStandbyProcedure is the fully-qualified name of the ClusterService's
 	// PromoteStandby RPC.
 	ClusterServicePromoteStandbyProcedure = "/holdfast.v1.ClusterService/PromoteStandby"
@@ -81,6 +84,10 @@ type ClusterServiceClient interface {
 	// TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
 	// preserved.
 	TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
+	// EndGracePeriod lets the cluster grant locks at once (HF-23.10). It is safe only if no client can still
+	// trust a lock that the cluster has forgotten. It requires the `admin` action, and succeeds without effect
+	// if there is no grace period.
+	EndGracePeriod(context.Context, *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error)
 	// PromoteStandby starts a new epoch from the most advanced reachable standby, which ends all
 	// sessions (HF-25.4). Only a standby accepts it. It returns once the standbys have agreed; poll
 	// `GetStatus` for the result. A refusal is an INVALID_ARGUMENT without a field.
@@ -140,6 +147,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("TransferLeadership")),
 			connect.WithClientOptions(opts...),
 		),
+		endGracePeriod: connect.NewClient[v1.EndGracePeriodRequest, v1.EndGracePeriodResponse](
+			httpClient,
+			baseURL+ClusterServiceEndGracePeriodProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("EndGracePeriod")),
+			connect.WithClientOptions(opts...),
+		),
 		promoteStandby: connect.NewClient[v1.PromoteStandbyRequest, v1.PromoteStandbyResponse](
 			httpClient,
 			baseURL+ClusterServicePromoteStandbyProcedure,
@@ -158,6 +171,7 @@ type clusterServiceClient struct {
 	promoteMember      *connect.Client[v1.PromoteMemberRequest, v1.PromoteMemberResponse]
 	removeMember       *connect.Client[v1.RemoveMemberRequest, v1.RemoveMemberResponse]
 	transferLeadership *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
+	endGracePeriod     *connect.Client[v1.EndGracePeriodRequest, v1.EndGracePeriodResponse]
 	promoteStandby     *connect.Client[v1.PromoteStandbyRequest, v1.PromoteStandbyResponse]
 }
 
@@ -224,6 +238,15 @@ func (c *clusterServiceClient) TransferLeadership(ctx context.Context, req *v1.T
 	return nil, err
 }
 
+// EndGracePeriod calls holdfast.v1.ClusterService.EndGracePeriod.
+func (c *clusterServiceClient) EndGracePeriod(ctx context.Context, req *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error) {
+	response, err := c.endGracePeriod.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // PromoteStandby calls holdfast.v1.ClusterService.PromoteStandby.
 func (c *clusterServiceClient) PromoteStandby(ctx context.Context, req *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error) {
 	response, err := c.promoteStandby.CallUnary(ctx, connect.NewRequest(req))
@@ -256,6 +279,10 @@ type ClusterServiceHandler interface {
 	// TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
 	// preserved.
 	TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
+	// EndGracePeriod lets the cluster grant locks at once (HF-23.10). It is safe only if no client can still
+	// trust a lock that the cluster has forgotten. It requires the `admin` action, and succeeds without effect
+	// if there is no grace period.
+	EndGracePeriod(context.Context, *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error)
 	// PromoteStandby starts a new epoch from the most advanced reachable standby, which ends all
 	// sessions (HF-25.4). Only a standby accepts it. It returns once the standbys have agreed; poll
 	// `GetStatus` for the result. A refusal is an INVALID_ARGUMENT without a field.
@@ -311,6 +338,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("TransferLeadership")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceEndGracePeriodHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceEndGracePeriodProcedure,
+		svc.EndGracePeriod,
+		connect.WithSchema(clusterServiceMethods.ByName("EndGracePeriod")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServicePromoteStandbyHandler := connect.NewUnaryHandlerSimple(
 		ClusterServicePromoteStandbyProcedure,
 		svc.PromoteStandby,
@@ -333,6 +366,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceRemoveMemberHandler.ServeHTTP(w, r)
 		case ClusterServiceTransferLeadershipProcedure:
 			clusterServiceTransferLeadershipHandler.ServeHTTP(w, r)
+		case ClusterServiceEndGracePeriodProcedure:
+			clusterServiceEndGracePeriodHandler.ServeHTTP(w, r)
 		case ClusterServicePromoteStandbyProcedure:
 			clusterServicePromoteStandbyHandler.ServeHTTP(w, r)
 		default:
@@ -370,6 +405,10 @@ func (UnimplementedClusterServiceHandler) RemoveMember(context.Context, *v1.Remo
 
 func (UnimplementedClusterServiceHandler) TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.TransferLeadership is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) EndGracePeriod(context.Context, *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.EndGracePeriod is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) PromoteStandby(context.Context, *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error) {

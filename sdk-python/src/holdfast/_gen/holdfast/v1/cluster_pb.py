@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from protobuf.wkt.google.protobuf.duration_pb import Duration
     from protobuf.wkt.google.protobuf.timestamp_pb import Timestamp
 
-    from .types_pb import ClusterRef, Stamp
+    from .types_pb import ClusterRef, GraceCause, Stamp
 
 
 _GetStatusRequestFields: TypeAlias = NoReturn
@@ -45,7 +45,7 @@ class GetStatusRequest(Message[_GetStatusRequestFields]):
         ) -> None:
             pass
 
-_GetStatusResponseFields: TypeAlias = Literal["cluster", "node_id", "leader_id", "term", "members", "stamp", "state_hash", "semantics_version", "sessions", "grants", "waiting", "server_version", "uptime", "healthy", "memory_full", "insecure", "promoted", "redacted", "grace_remaining", "backup"]
+_GetStatusResponseFields: TypeAlias = Literal["cluster", "node_id", "leader_id", "term", "members", "stamp", "state_hash", "semantics_version", "sessions", "grants", "waiting", "server_version", "uptime", "healthy", "memory_full", "insecure", "promoted", "redacted", "grace_remaining", "grace_cause", "token_lead", "backup"]
 
 class GetStatusResponse(Message[_GetStatusResponseFields]):
     """
@@ -169,11 +169,23 @@ class GetStatusResponse(Message[_GetStatusResponseFields]):
             bool redacted = 20;
             ```
         grace_remaining:
-            Cluster time until the grace period after a recovery ends. Nothing is granted until then. Unset
+            Cluster time until the grace period ends. Nothing is granted until then. Unset
             if there is no grace period (HF-23.3).
 
             ```proto
             optional google.protobuf.Duration grace_remaining = 23;
+            ```
+        grace_cause:
+            Reason for the grace period, if there is one.
+
+            ```proto
+            holdfast.v1.GraceCause grace_cause = 60;
+            ```
+        token_lead:
+            Time until the responding node's clock reaches the fencing token counter. Unset if it has (HF-6.5).
+
+            ```proto
+            optional google.protobuf.Duration token_lead = 61;
             ```
         backup:
             State of scheduled backups, as reported by the leader. Absent if the leader is unknown or
@@ -184,7 +196,7 @@ class GetStatusResponse(Message[_GetStatusResponseFields]):
             ```
     """
 
-    __slots__ = ("cluster", "node_id", "leader_id", "term", "members", "stamp", "state_hash", "semantics_version", "sessions", "grants", "waiting", "server_version", "uptime", "healthy", "memory_full", "insecure", "promoted", "redacted", "grace_remaining", "backup")
+    __slots__ = ("cluster", "node_id", "leader_id", "term", "members", "stamp", "state_hash", "semantics_version", "sessions", "grants", "waiting", "server_version", "uptime", "healthy", "memory_full", "insecure", "promoted", "redacted", "grace_remaining", "grace_cause", "token_lead", "backup")
 
     if TYPE_CHECKING:
 
@@ -210,6 +222,8 @@ class GetStatusResponse(Message[_GetStatusResponseFields]):
             promoted: bool = False,
             redacted: bool = False,
             grace_remaining: Duration | None = None,
+            grace_cause: GraceCause | None = None,
+            token_lead: Duration | None = None,
             backup: BackupStatus | None = None,
         ) -> None:
             pass
@@ -233,7 +247,61 @@ class GetStatusResponse(Message[_GetStatusResponseFields]):
         promoted: bool
         redacted: bool
         grace_remaining: Duration | None
+        grace_cause: GraceCause
+        token_lead: Duration | None
         backup: BackupStatus | None
+
+_EndGracePeriodRequestFields: TypeAlias = NoReturn
+
+class EndGracePeriodRequest(Message[_EndGracePeriodRequestFields]):
+    """
+    EndGracePeriodRequest has no parameters.
+
+    ```proto
+    message holdfast.v1.EndGracePeriodRequest
+    ```
+    """
+
+    __slots__ = ()
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+        ) -> None:
+            pass
+
+_EndGracePeriodResponseFields: TypeAlias = Literal["skipped"]
+
+class EndGracePeriodResponse(Message[_EndGracePeriodResponseFields]):
+    """
+    EndGracePeriodResponse confirms that the cluster is not in a grace period.
+
+    ```proto
+    message holdfast.v1.EndGracePeriodResponse
+    ```
+
+    Attributes:
+        skipped:
+            Time that was left of the grace period; 0 if there was none.
+
+            ```proto
+            optional google.protobuf.Duration skipped = 1;
+            ```
+    """
+
+    __slots__ = ("skipped",)
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            skipped: Duration | None = None,
+        ) -> None:
+            pass
+
+        skipped: Duration | None
 
 _BackupStatusFields: TypeAlias = Literal["store", "interval", "last_backup_time", "last_backup_age", "last_backup_index", "last_backup_bytes", "archived_index", "archive_lag", "error"]
 
@@ -530,7 +598,7 @@ class AwaitLeaderResponse(Message[_AwaitLeaderResponseFields]):
 
         cluster: ClusterRef | None
 
-_MemberFields: TypeAlias = Literal["node_id", "peer_address", "client_url", "role", "reachable", "applied_index", "name", "lag", "standby", "kind", "zone", "server_version", "max_semantics_version", "health"]
+_MemberFields: TypeAlias = Literal["node_id", "peer_address", "client_url", "role", "reachable", "applied_index", "name", "lag", "standby", "kind", "zone", "server_version", "max_semantics_version", "health", "clock_offset"]
 
 class Member(Message[_MemberFields]):
     """
@@ -628,9 +696,16 @@ class Member(Message[_MemberFields]):
             ```proto
             optional holdfast.v1.MemberHealth health = 13;
             ```
+        clock_offset:
+            Time by which the member's clock is ahead of the responding node's, or behind it if negative. It is too
+            low by the network delay. Unset if the member could not be reached or does not report its clock.
+
+            ```proto
+            optional google.protobuf.Duration clock_offset = 60;
+            ```
     """
 
-    __slots__ = ("node_id", "peer_address", "client_url", "role", "reachable", "applied_index", "name", "lag", "standby", "kind", "zone", "server_version", "max_semantics_version", "health")
+    __slots__ = ("node_id", "peer_address", "client_url", "role", "reachable", "applied_index", "name", "lag", "standby", "kind", "zone", "server_version", "max_semantics_version", "health", "clock_offset")
 
     if TYPE_CHECKING:
 
@@ -651,6 +726,7 @@ class Member(Message[_MemberFields]):
             server_version: str = "",
             max_semantics_version: int = 0,
             health: MemberHealth | None = None,
+            clock_offset: Duration | None = None,
         ) -> None:
             pass
 
@@ -668,6 +744,7 @@ class Member(Message[_MemberFields]):
         server_version: str
         max_semantics_version: int
         health: MemberHealth | None
+        clock_offset: Duration | None
 
 _MemberHealthFields: TypeAlias = Literal["uptime", "disk_size_bytes", "disk_available_bytes", "disk_write_latency", "memory_usage", "certificate_expire_time", "ca_expire_time", "tls_reload_failed", "insecure", "overloaded"]
 
@@ -1337,7 +1414,7 @@ class MemberKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xe3\x05\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08promoted\x18\x19 \x01(\x08R\x08promoted\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted\x12B\n\x0fgrace_remaining\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\x0egraceRemaining\x121\n\x06backup\x18( \x01(\x0b2\x19.holdfast.v1.BackupStatusR\x06backup"\xb5\x03\n\x0cBackupStatus\x12\x14\n\x05store\x18\x01 \x01(\tR\x05store\x125\n\x08interval\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x08interval\x12D\n\x10last_backup_time\x18\x03 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0elastBackupTime\x12A\n\x0flast_backup_age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\rlastBackupAge\x12*\n\x11last_backup_index\x18\x05 \x01(\x04R\x0flastBackupIndex\x12*\n\x11last_backup_bytes\x18\x06 \x01(\x04R\x0flastBackupBytes\x12%\n\x0earchived_index\x18\x07 \x01(\x04R\rarchivedIndex\x12:\n\x0barchive_lag\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\narchiveLag\x12\x14\n\x05error\x18\t \x01(\tR\x05error"\x11\n\x0fDiagnoseRequest"\xaa\x01\n\x10DiagnoseResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07healthy\x18\x03 \x01(\x08R\x07healthy\x120\n\x08findings\x18\x04 \x03(\x0b2\x14.holdfast.v1.FindingR\x08findings"\x8b\x01\n\x07Finding\x12\x14\n\x05check\x18\x01 \x01(\tR\x05check\x128\n\x08severity\x18\x02 \x01(\x0e2\x1c.holdfast.v1.FindingSeverityR\x08severity\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xfe\x03\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag\x124\n\x07standby\x18\x19 \x01(\x0b2\x1a.holdfast.v1.StandbyStatusR\x07standby\x12+\n\x04kind\x18\t \x01(\x0e2\x17.holdfast.v1.MemberKindR\x04kind\x12\x12\n\x04zone\x18\n \x01(\tR\x04zone\x12%\n\x0eserver_version\x18\x0b \x01(\tR\rserverVersion\x122\n\x15max_semantics_version\x18\x0c \x01(\rR\x13maxSemanticsVersion\x121\n\x06health\x18\r \x01(\x0b2\x19.holdfast.v1.MemberHealthR\x06health"\x85\x04\n\x0cMemberHealth\x121\n\x06uptime\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12&\n\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n\x14disk_available_bytes\x18\x03 \x01(\x04R\x12diskAvailableBytes\x12G\n\x12disk_write_latency\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x10diskWriteLatency\x12!\n\x0cmemory_usage\x18\x05 \x01(\x01R\x0bmemoryUsage\x12R\n\x17certificate_expire_time\x18\x06 \x01(\x0b2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n\x0eca_expire_time\x18\x07 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0ccaExpireTime\x12*\n\x11tls_reload_failed\x18\x08 \x01(\x08R\x0ftlsReloadFailed\x12\x1a\n\x08insecure\x18\t \x01(\x08R\x08insecure\x12\x1e\n\noverloaded\x18\n \x01(\x08R\noverloaded"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId"\x83\x01\n\rStandbyStatus\x12+\n\x03lag\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12\x1c\n\tpromoting\x18\x02 \x01(\x08R\tpromoting\x12\'\n\x0fpromotion_error\x18\x03 \x01(\tR\x0epromotionError"\xa7\x01\n\x15PromoteStandbyRequest\x12/\n\x05grace\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x05grace\x12\x14\n\x05force\x18\x02 \x01(\x08R\x05force\x12\x18\n\x07exclude\x18\x03 \x03(\tR\x07exclude\x12\x14\n\x05epoch\x18\x04 \x01(\rR\x05epoch\x12\x17\n\x07dry_run\x18\x05 \x01(\x08R\x06dryRun"\xf8\x01\n\x16PromoteStandbyResponse\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12%\n\x0eprevious_epoch\x18\x02 \x01(\rR\rpreviousEpoch\x12\x14\n\x05index\x18\x03 \x01(\x04R\x05index\x12+\n\x03lag\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12:\n\x0blongest_ttl\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\nlongestTtl\x12\x1f\n\x0bstandby_ids\x18\x06 \x03(\tR\nstandbyIds*\xc1\x01\n\x0fFindingSeverity\x12 \n\x1cFINDING_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n\x13FINDING_SEVERITY_OK\x10\x01\x12\x19\n\x15FINDING_SEVERITY_NOTE\x10\x02\x12\x1c\n\x18FINDING_SEVERITY_WARNING\x10\x03\x12\x1c\n\x18FINDING_SEVERITY_FAILURE\x10\x04\x12\x1c\n\x18FINDING_SEVERITY_UNKNOWN\x10\x05*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x03*t\n\nMemberKind\x12\x1b\n\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n\x13MEMBER_KIND_STANDBY\x10\x032\xb2\x05\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n\x08Diagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponse\x12Y\n\x0ePromoteStandby\x12".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xd7\x06\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08promoted\x18\x19 \x01(\x08R\x08promoted\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted\x12B\n\x0fgrace_remaining\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\x0egraceRemaining\x128\n\x0bgrace_cause\x18< \x01(\x0e2\x17.holdfast.v1.GraceCauseR\ngraceCause\x128\n\ntoken_lead\x18= \x01(\x0b2\x19.google.protobuf.DurationR\ttokenLead\x121\n\x06backup\x18( \x01(\x0b2\x19.holdfast.v1.BackupStatusR\x06backup"\x17\n\x15EndGracePeriodRequest"M\n\x16EndGracePeriodResponse\x123\n\x07skipped\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x07skipped"\xb5\x03\n\x0cBackupStatus\x12\x14\n\x05store\x18\x01 \x01(\tR\x05store\x125\n\x08interval\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x08interval\x12D\n\x10last_backup_time\x18\x03 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0elastBackupTime\x12A\n\x0flast_backup_age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\rlastBackupAge\x12*\n\x11last_backup_index\x18\x05 \x01(\x04R\x0flastBackupIndex\x12*\n\x11last_backup_bytes\x18\x06 \x01(\x04R\x0flastBackupBytes\x12%\n\x0earchived_index\x18\x07 \x01(\x04R\rarchivedIndex\x12:\n\x0barchive_lag\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\narchiveLag\x12\x14\n\x05error\x18\t \x01(\tR\x05error"\x11\n\x0fDiagnoseRequest"\xaa\x01\n\x10DiagnoseResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07healthy\x18\x03 \x01(\x08R\x07healthy\x120\n\x08findings\x18\x04 \x03(\x0b2\x14.holdfast.v1.FindingR\x08findings"\x8b\x01\n\x07Finding\x12\x14\n\x05check\x18\x01 \x01(\tR\x05check\x128\n\x08severity\x18\x02 \x01(\x0e2\x1c.holdfast.v1.FindingSeverityR\x08severity\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xbc\x04\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag\x124\n\x07standby\x18\x19 \x01(\x0b2\x1a.holdfast.v1.StandbyStatusR\x07standby\x12+\n\x04kind\x18\t \x01(\x0e2\x17.holdfast.v1.MemberKindR\x04kind\x12\x12\n\x04zone\x18\n \x01(\tR\x04zone\x12%\n\x0eserver_version\x18\x0b \x01(\tR\rserverVersion\x122\n\x15max_semantics_version\x18\x0c \x01(\rR\x13maxSemanticsVersion\x121\n\x06health\x18\r \x01(\x0b2\x19.holdfast.v1.MemberHealthR\x06health\x12<\n\x0cclock_offset\x18< \x01(\x0b2\x19.google.protobuf.DurationR\x0bclockOffset"\x85\x04\n\x0cMemberHealth\x121\n\x06uptime\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12&\n\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n\x14disk_available_bytes\x18\x03 \x01(\x04R\x12diskAvailableBytes\x12G\n\x12disk_write_latency\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x10diskWriteLatency\x12!\n\x0cmemory_usage\x18\x05 \x01(\x01R\x0bmemoryUsage\x12R\n\x17certificate_expire_time\x18\x06 \x01(\x0b2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n\x0eca_expire_time\x18\x07 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0ccaExpireTime\x12*\n\x11tls_reload_failed\x18\x08 \x01(\x08R\x0ftlsReloadFailed\x12\x1a\n\x08insecure\x18\t \x01(\x08R\x08insecure\x12\x1e\n\noverloaded\x18\n \x01(\x08R\noverloaded"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId"\x83\x01\n\rStandbyStatus\x12+\n\x03lag\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12\x1c\n\tpromoting\x18\x02 \x01(\x08R\tpromoting\x12\'\n\x0fpromotion_error\x18\x03 \x01(\tR\x0epromotionError"\xa7\x01\n\x15PromoteStandbyRequest\x12/\n\x05grace\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x05grace\x12\x14\n\x05force\x18\x02 \x01(\x08R\x05force\x12\x18\n\x07exclude\x18\x03 \x03(\tR\x07exclude\x12\x14\n\x05epoch\x18\x04 \x01(\rR\x05epoch\x12\x17\n\x07dry_run\x18\x05 \x01(\x08R\x06dryRun"\xf8\x01\n\x16PromoteStandbyResponse\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12%\n\x0eprevious_epoch\x18\x02 \x01(\rR\rpreviousEpoch\x12\x14\n\x05index\x18\x03 \x01(\x04R\x05index\x12+\n\x03lag\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12:\n\x0blongest_ttl\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\nlongestTtl\x12\x1f\n\x0bstandby_ids\x18\x06 \x03(\tR\nstandbyIds*\xc1\x01\n\x0fFindingSeverity\x12 \n\x1cFINDING_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n\x13FINDING_SEVERITY_OK\x10\x01\x12\x19\n\x15FINDING_SEVERITY_NOTE\x10\x02\x12\x1c\n\x18FINDING_SEVERITY_WARNING\x10\x03\x12\x1c\n\x18FINDING_SEVERITY_FAILURE\x10\x04\x12\x1c\n\x18FINDING_SEVERITY_UNKNOWN\x10\x05*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x03*t\n\nMemberKind\x12\x1b\n\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n\x13MEMBER_KIND_STANDBY\x10\x032\x8d\x06\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n\x08Diagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponse\x12Y\n\x0eEndGracePeriod\x12".holdfast.v1.EndGracePeriodRequest\x1a#.holdfast.v1.EndGracePeriodResponse\x12Y\n\x0ePromoteStandby\x12".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         timestamp_pb.desc(),
@@ -1346,6 +1423,8 @@ _DESC = file_desc(
     {
         "GetStatusRequest": GetStatusRequest,
         "GetStatusResponse": GetStatusResponse,
+        "EndGracePeriodRequest": EndGracePeriodRequest,
+        "EndGracePeriodResponse": EndGracePeriodResponse,
         "BackupStatus": BackupStatus,
         "DiagnoseRequest": DiagnoseRequest,
         "DiagnoseResponse": DiagnoseResponse,

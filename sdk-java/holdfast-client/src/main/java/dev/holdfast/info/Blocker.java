@@ -38,7 +38,7 @@ public record Blocker(
     WAITER,
     /** An operator has frozen a prefix of the name. */
     FREEZE,
-    /** The cluster makes no grants shortly after a recovery. */
+    /** The cluster makes no grants while it is new, or shortly after a loss of data. */
     GRACE_PERIOD,
     /** A declared job with which a grant could lead to a deadlock. */
     DECLARATION

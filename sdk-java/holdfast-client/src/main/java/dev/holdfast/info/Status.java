@@ -20,7 +20,7 @@ import java.time.Duration;
  * @param uptime time since the node started
  * @param healthy whether there is a leader that reaches a majority
  * @param redacted whether the caller lacks the monitor action, so that most fields are empty (HF-15.8)
- * @param graceRemaining the time until grants resume after a recovery; otherwise zero
+ * @param graceRemaining the time until the grace period ends and grants resume; otherwise zero
  */
 public record Status(
     String clusterId,

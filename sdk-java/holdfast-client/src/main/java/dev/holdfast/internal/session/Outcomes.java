@@ -392,7 +392,7 @@ public final class Outcomes {
       case HOLDER -> b.name() + " is held by session " + b.sessionId() + " (" + b.mode() + ")";
       case TOMBSTONE -> b.name() + " is blocked by a lock delay or minimum hold";
       case FREEZE -> b.name() + " is frozen: " + b.reason();
-      case GRACE_PERIOD -> b.name() + " is blocked by the grace period after a recovery";
+      case GRACE_PERIOD -> b.name() + " is blocked by the cluster's grace period";
       case DECLARATION -> op.label + " is deferred to avoid a deadlock with session " + b.sessionId();
       case WAITER -> b.name() + ": session " + b.sessionId() + " is ahead in the queue (" + b.mode() + ")";
     };

@@ -1,0 +1,82 @@
+package locktable
+
+import "cmp"
+
+// The grace period (HF-23.3, HF-23.10): a time without grants, in which holders that the table may have
+// forgotten reach their own deadlines.
+
+// GraceCause is the reason for a grace period. Its values are stored on disk, and equal those of holdfast.v1.GraceCause.
+type GraceCause uint8
+
+// Causes of a grace period.
+const (
+	NoGrace             GraceCause = iota
+	GraceAfterRecovery             // HF-23.1
+	GraceOfNewCluster              // it may replace a cluster that has lost all its data
+	GraceAfterLostWrite            // a sole voter has discarded a write that it may have acknowledged
+	GraceAfterRevert               // HF-6.6
+)
+
+func (c GraceCause) String() string {
+	return [...]string{"none", "recovery", "new_cluster", "lost_write", "revert"}[c]
+}
+
+func (t *Table) inGrace() bool { return t.globals.graceEnd != 0 }
+
+// GraceRemaining returns the cluster time until grants resume, or 0.
+func (t *Table) GraceRemaining() Millis { return max(0, t.globals.graceEnd-t.globals.time) }
+
+// GraceCause returns the reason for the current grace period.
+func (t *Table) GraceCause() GraceCause {
+	if !t.inGrace() {
+		return NoGrace
+	}
+	return cmp.Or(t.globals.graceCause, GraceAfterRecovery)
+}
+
+// startGrace starts a grace period of the leader's length, unless the current one lasts at least as long.
+func (t *Table) startGrace(cause GraceCause) {
+	g := &t.globals
+	if g.term.gracePeriod > t.GraceRemaining() {
+		g.graceEnd, g.graceCause = g.time+g.term.gracePeriod, cause
+		t.reviewAllWaiters()
+	}
+}
+
+// endGraceIfDue ends the grace period and schedules the grants that it has delayed.
+func (t *Table) endGraceIfDue() {
+	if t.inGrace() && t.GraceRemaining() == 0 {
+		t.globals.graceEnd, t.globals.graceCause = 0, NoGrace
+		t.reviewAllWaiters()
+	}
+}
+
+// reviewAllWaiters suspends or resumes the waiters of every namespace, and leaves grants to the backlog.
+func (t *Table) reviewAllWaiters() {
+	for _, ns := range t.namespacesByName() {
+		if t.mayFireTimers() {
+			t.startReview(ns)
+		} else {
+			t.setReviewCursor(ns, ns.order.First)
+		}
+		if ns.review != nil || ns.firstGrantable() != nil {
+			t.deferGrants(ns, false)
+		}
+	}
+}
+
+// endGrace ends the grace period on behalf of an administrator. The result's TTL is the time that was left.
+func (t *Table) endGrace(c *EndGrace) {
+	if !t.requireAdmin(c) {
+		return
+	}
+	t.succeed()
+	if !t.inGrace() {
+		return
+	}
+	t.result.TTL = t.GraceRemaining()
+	t.globals.graceEnd, t.globals.graceCause = 0, NoGrace
+	for _, ns := range t.namespacesByName() {
+		t.reviewAndServe(ns.name)
+	}
+}
