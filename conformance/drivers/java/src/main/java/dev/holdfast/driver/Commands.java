@@ -119,7 +119,7 @@ final class Commands {
     String line = c.getLine().isEmpty() ? "of " + handle : c.getLine();
     Executor thread = opened.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(Main::daemon));
     Acquire a = c.getAcquire();
-    if (byThread && c.hasAcquire() && !a.getBackground() && !a.getCampaign()
+    if (byThread && !opened.flavor.equals("lock") && c.hasAcquire() && !a.getBackground() && !a.getCampaign()
         && (a.getParent() + a.getOwner() + a.getInside()).isEmpty()) {
       owningThreads.put(handle, thread);
     }
