@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -17,7 +18,7 @@ var ErrCompacted = errors.New("the log entry has been compacted")
 // maxArchiveHoldBytes bounds the log that is kept only because it has not been archived (HF-24.5).
 const maxArchiveHoldBytes = 256 << 20
 
-// archiveHold keeps entries in the leader's log until they are archived.
+// archiveHold keeps entries in the log until they are archived.
 type archiveHold struct {
 	from      atomic.Uint64 // 0 if nothing is held
 	retention retention
@@ -36,7 +37,14 @@ func (h *archiveHold) firstNeededIndex() uint64 {
 	return math.MaxUint64
 }
 
-// HoldLog asks the leader not to compact the entries from index on, as long as they take less than
+// addStored accounts for the entries before the snapshot that the log has at startup. Their size is estimated.
+func (h *archiveHold) addStored(logs raft.LogStore, snapIndex uint64) error {
+	first, err := logs.FirstIndex()
+	h.add(span{0, int64(snapIndex-min(cmp.Or(first, snapIndex), snapIndex)) * entryCost})
+	return err
+}
+
+// HoldLog asks the node not to compact the entries from index on, as long as they take less than
 // 256 MiB. Index 0 ends the hold.
 func (n *Node) HoldLog(index uint64) { n.trigger.archive.from.Store(index) }
 

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"errors"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
@@ -50,5 +51,36 @@ func TestExportAndHoldSurviveCompaction(t *testing.T) {
 	m.mustClose()
 	if _, err := n.ReadCommitted(1, 1); !errors.Is(err, ErrStopped) {
 		t.Errorf("after Close: got %v, want %v", err, ErrStopped)
+	}
+}
+
+// HF-24.5
+func TestFollowerHoldsTheLogAcrossARestart(t *testing.T) {
+	members := startCluster(t, func(c *Config) { c.Trailing = 1 })
+	leader, follower := members[0], members[2]
+	var proposal uint64
+	compact := func() {
+		for range 3 {
+			proposal++
+			if err := leader.propose(proposal); err != nil {
+				t.Fatal(err)
+			}
+			waitForConvergence(t, members)
+			if err := follower.Snapshot(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	from := leader.AppliedIndex()
+	follower.HoldLog(from)
+	compact()
+	follower.mustClose()
+	follower.mustStart(false)
+	follower.HoldLog(from)
+	compact()
+	own, err := follower.ReadCommitted(from, 1<<20)
+	want, leaderErr := leader.ReadCommitted(from, 1<<20)
+	if err := errors.Join(err, leaderErr); err != nil || !slices.EqualFunc(own, want, func(a, b CommittedEntry) bool { return a.Appended.Equal(b.Appended) }) {
+		t.Fatalf("got %v and %v, want the leader's entries %v", own, err, want)
 	}
 }

@@ -14,6 +14,9 @@ var ErrKeysInUse = errors.New("old data keys are still in use")
 // Keyring returns the node's data keys, or nil if its data directory is not encrypted.
 func (n *Node) Keyring() *encryption.Keyring { return n.dir.Keyring() }
 
+// RetiringKeys reports whether the node has old data keys that it has yet to delete.
+func (n *Node) RetiringKeys() bool { return n.Keyring() != nil && len(n.Keyring().Status().Old) > 0 }
+
 // Reencrypter rewrites data that another package encrypts with the Keyring, so that it needs no key older
 // than primary.
 type Reencrypter func(ctx context.Context, primary encryption.KeyID) error

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"math"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -58,7 +57,7 @@ func (r *retention) covers(index uint64) bool {
 // firstNeededIndex returns the lowest index to keep for a follower or the archive, or
 // math.MaxUint64 if there is none.
 func (n *Node) firstNeededIndex() uint64 {
-	first := uint64(math.MaxUint64)
+	first := n.trigger.archive.firstNeededIndex()
 	if n.raft.State() != raft.Leader {
 		return first
 	}
@@ -67,5 +66,5 @@ func (n *Node) firstNeededIndex() uint64 {
 			first = min(first, index)
 		}
 	}
-	return min(first, n.trigger.archive.firstNeededIndex())
+	return first
 }

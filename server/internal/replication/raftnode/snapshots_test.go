@@ -313,6 +313,7 @@ func TestInstallDropsUncommittedEntries(t *testing.T) {
 	}
 	lagging.configure = nil
 	lagging.mustStart(false)
+	lagging.HoldLog(1) // must not keep them either
 	waitForConvergence(t, members)
 	if lagging.recorder.restores() == 0 {
 		t.Fatal("follower caught up without a snapshot")

@@ -67,6 +67,9 @@ func (n *Node) open(cfg Config) error {
 	}
 	n.logs = logs
 	n.trigger.lastIndex = snapIndex
+	if err := n.trigger.archive.addStored(logs, snapIndex); err != nil {
+		return err
+	}
 	n.raft, err = raft.NewRaft(conf, n.fsm, n.logs, stable, n.snapshots, n.transport)
 	if err != nil {
 		return err

@@ -138,10 +138,10 @@ func (s *LogStore) DeleteRange(from, to uint64) error {
 	// A range from the first to the last index is a conflicting suffix that follows a snapshot.
 	// Callers pass from == 0 to delete the whole log as a prefix.
 	prefix := from == 0 || from <= first && to < last
-	if prefix {
-		to = min(to, s.hooks.FirstNeededIndex()-1)
-	} else {
+	if !prefix {
 		s.lastIndex, s.lastTerm = 0, 0
+	} else if from > 0 { // a log that a snapshot replaces may have uncommitted entries, so none can be kept
+		to = min(to, s.hooks.FirstNeededIndex()-1)
 	}
 	from, to = max(from, first, 1), min(to, last)
 	for from <= to {
