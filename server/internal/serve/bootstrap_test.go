@@ -93,6 +93,10 @@ func TestBackupsPreventBootstrapUntilRecovery(t *testing.T) {
 		n.Backup, n.Audit = config.Backup{URL: backups, Interval: time.Hour}, &config.Audit{Dir: t.TempDir(), MaxSizeMiB: 1, MaxAge: time.Hour}
 	}
 	launch(nodes...)
+	waitForNotReady(t, "create the directory", nodes...)
+	if err := os.Mkdir(backups, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	cluster := waitForCluster(t, nodes...)
 	waitFor(t, "there is a backup", func() bool {
 		files, _ := filepath.Glob(filepath.Join(backups, "*", "*", "base", "*.hfb"))

@@ -3,6 +3,7 @@ package serve
 import (
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 )
@@ -12,6 +13,9 @@ const formerPeersWait = 200 * time.Millisecond
 
 // witnesses returns the sources outside the cluster that the node asks before its first election (HF-10.11).
 func (s *Server) witnesses() (list []rollback.Witness) {
+	if url := s.config.Backup.URL; url != "" {
+		list = append(list, backup.Witness(url, s.config.OpenS3))
+	}
 	return list
 }
 

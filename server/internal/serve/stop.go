@@ -26,6 +26,7 @@ func (s *Server) Stop(ctx context.Context) { s.stop(ctx, nil) }
 
 func (s *Server) stop(ctx context.Context, cause error) {
 	s.stopOnce.Do(func() {
+		led := s.proposer.IsLeader()
 		s.cancelBackground() // also fails /readyz
 		s.services.Stop()
 		// The router then cancels the waits that clients cannot resume, so the proposer must still
@@ -35,6 +36,9 @@ func (s *Server) stop(ctx context.Context, cause error) {
 		s.hub.Close()
 		s.drainHTTP(ctx)
 		s.proposer.Close(ctx)
+		if cause == nil { // a promotion must not wait for the store
+			s.flushBackups(led)
+		}
 		s.close(cause)
 	})
 	<-s.stopped

@@ -35,6 +35,9 @@ func (r *round) startCluster(ctx context.Context, nodes int) error {
 	tb := r.testbed
 	setup := devcluster.Config{Binary: r.config.Binary, Dir: tb.dir, Nodes: nodes, ClientPort: firstPort,
 		NodeArgs: func(i int) []string { return r.nodeArgs(nodes, i) }}
+	if err := os.MkdirAll(r.backupStore(), 0o700); err != nil {
+		return err
+	}
 	if tb.coverage != nil {
 		if err := os.MkdirAll(tb.coverage.dir, 0o700); err != nil {
 			return err

@@ -1,7 +1,10 @@
 package formats
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -35,6 +38,9 @@ func (w *writer) keyFile() string {
 
 func (w *writer) bootstrap(node, flags string) {
 	w.writeFile(adminTokenFile, "test-only-admin-token-0000000000000000\n")
+	if strings.Contains(flags, storeFlags) && w.err == nil {
+		w.err = os.Mkdir(filepath.Join(w.space.dir, "store"), 0o700)
+	}
 	w.do(start(node, "--bootstrap --name "+node+flags))
 }
 

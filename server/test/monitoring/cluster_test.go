@@ -49,7 +49,7 @@ auth:
 `, key, notFound.URL)
 	nodes, err := devcluster.New(devcluster.Config{
 		Binary: binary, Dir: t.TempDir(), Nodes: 3, Secure: true,
-		ServerArgs: []string{"--config", writeFile(t, dir, "holdfast.yaml", config), "--backup-url", filepath.Join(dir, "backups")},
+		ServerArgs: []string{"--config", writeFile(t, dir, "holdfast.yaml", config), "--backup-url", t.TempDir()},
 		Env:        []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + notFound.URL},
 	})
 	check(t, err)

@@ -110,6 +110,7 @@ export class Cluster {
       console: { oidc: { provider: "corp", scopes: ["groups"] } },
       backup: { url: "backups" },
     };
+    mkdirSync(path.join(this.dir, config.backup.url), { recursive: true });
     writeFileSync(path.join(this.dir, "holdfast.yaml"), JSON.stringify(config));
 
     await this.waitFor(`${this.issuer}/jwks`);

@@ -27,7 +27,7 @@ mount_volume() {
 }
 
 # A new cluster would grant the held locks of the one that wrote the backups. The server checks
-# this too, but proceeds if S3 is unreachable (HF-24.5).
+# this too, but only for complete base backups (HF-10.9).
 forbid_second_bootstrap() {
 	local count
 	count=$(aws s3api list-objects-v2 --bucket "$BACKUP_BUCKET" --prefix backups/ --max-keys 1 --no-paginate \

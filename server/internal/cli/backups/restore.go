@@ -100,11 +100,13 @@ func newBackupVerifyCommand(env *cmdutil.Env) *cobra.Command {
 	var load backup.LoadOptions
 	var maxAge time.Duration
 	var rehearse bool
+	var target recovery.Options
 	cmd := &cobra.Command{
 		Use: "verify [FILE|URL]", Short: "Check that a backup can be restored", Args: cobra.MaximumNArgs(1),
 		Long: `Decrypt a backup, rebuild its state, and check the state's hash and invariants. For a store,
 this reads the newest base backup and the log archived since. With --rehearse, the state is
-also restored under $TMPDIR, started as a node on loopback ports, and deleted.
+also restored under $TMPDIR, started as a node on loopback ports, and deleted. That includes
+a restore's checks of the clock and the epoch.
 
 The command needs only read access, does not contact the cluster, and exits with 1 if a
 check fails.`,
@@ -124,7 +126,8 @@ check fails.`,
 			summary := summarizeBackup(state)
 			summary.Rehearsed = rehearse
 			if rehearse {
-				if err := rehearsal.Run(ctx, state, load.Key); err != nil {
+				target.Key = load.Key
+				if err := rehearsal.Run(ctx, repo, state, target); err != nil {
 					return fmt.Errorf("the rehearsal failed: %w", err)
 				}
 			}
@@ -135,13 +138,15 @@ check fails.`,
 	cmdutil.AddNodeConfigFlag(cmd, "the store and the key")
 	cmd.Flags().DurationVar(&maxAge, "max-age", 0, "fail if the state is older than this; allow for --backup-interval on an idle cluster")
 	cmd.Flags().BoolVar(&rehearse, "rehearse", false, "also restore to a temporary directory and start a node on it")
+	recoverycmd.AddEpochFlags(cmd, &target)
 	return cmd
 }
 
 func checkBackupState(state *backup.State, maxAge time.Duration) error {
-	if age := time.Since(state.Time); maxAge > 0 && age > maxAge {
-		return exit.Errorf(exit.Failed, "holdfast cluster doctor shows why backups fail",
-			"the state at %v is %s old, which exceeds --max-age %s", state.Point, output.RoundDuration(age), maxAge)
+	if maxAge > 0 {
+		if err := state.CheckAge(maxAge); err != nil {
+			return err
+		}
 	}
 	if err := state.Table.CheckInvariants(); err != nil {
 		return fmt.Errorf("the state at %v is inconsistent: %w", state.Point, err)

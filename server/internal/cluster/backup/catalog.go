@@ -35,9 +35,11 @@ var (
 
 func indexName(index uint64) string { return fmt.Sprintf("%020d", index) }
 
-func (in Incarnation) dir(kind Kind) string {
-	return fmt.Sprintf("%s/%s%d/%s/", in.ClusterID, epochPrefix, in.Epoch, kind)
+func (in Incarnation) root() string {
+	return fmt.Sprintf("%s/%s%d/", in.ClusterID, epochPrefix, in.Epoch)
 }
+
+func (in Incarnation) dir(kind Kind) string { return in.root() + string(kind) + "/" }
 
 func (h Header) key() string {
 	key := h.dir(h.Kind) + indexName(h.Index) + "-" + h.Time.UTC().Format(timeLayout)
@@ -138,7 +140,7 @@ type chain struct {
 }
 
 // follow takes the result of segmentsAfter. Segments can overlap after a change of leader. They contain only
-// committed entries, so they agree.
+// committed entries, so they agree unless they are of two histories.
 func follow(start Point, segments []Object) chain {
 	c := chain{end: start}
 	for _, s := range segments {
@@ -273,33 +275,4 @@ func totalBytes(objects []Object) (total int64) {
 		total += o.Bytes
 	}
 	return total
-}
-
-// minBases is the number of base backups that retention always keeps, in case the newest gets damaged.
-const minBases = 2
-
-// prune deletes what is not needed to restore any time from cutoff on (HF-24.6). It deletes base backups
-// before their segments, so an interruption leaves no gap.
-func (r *Repository) prune(ctx context.Context, in Incarnation, cutoff time.Time) error {
-	bases, err := r.objects(ctx, in, Base, 0)
-	if err != nil || len(bases) == 0 {
-		return err
-	}
-	for len(bases) > minBases && !bases[1].Time.After(cutoff) {
-		bases = bases[1:]
-	}
-	for _, kind := range []Kind{Base, Segment} {
-		for o, err := range r.scan(ctx, in, kind, 0) {
-			if err != nil {
-				return err
-			}
-			if o.Index >= bases[0].Index {
-				break
-			}
-			if err := r.store.Delete(ctx, o.Key); err != nil {
-				return fmt.Errorf("cannot delete %s: %w", r.root.Join(o.Key), err)
-			}
-		}
-	}
-	return nil
 }

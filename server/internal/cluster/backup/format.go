@@ -31,9 +31,15 @@ import (
 // A frame is a length (4 bytes), a CRC-32C (4 bytes) and data. The checksums can be verified without the key.
 const (
 	magic         = "HFBACKUP"
-	formatVersion = 1
+	formatVersion = chainedFormat
 	maxFrameBytes = 128 << 10
 	windowBytes   = 1 << 20 // zstd's window; bounds the memory that an untrusted file can demand
+)
+
+// Format 2 adds Previous, Last and NextEpoch to the header. It is written once every member can read it.
+const (
+	chainedFormat    = 2
+	chainedSemantics = 2
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -69,6 +75,13 @@ type Header struct {
 	// WrappingKey is the ID of the key that decrypts Keyset. Both are empty without encryption.
 	WrappingKey string `json:"wrappingKey,omitempty"`
 	Keyset      []byte `json:"keyset,omitempty"`
+	// Previous identifies the entry before First, and Last the one at Index; see chain.go.
+	Previous digest `json:"previous,omitempty,string"`
+	Last     digest `json:"last,omitempty,string"`
+	// NextEpoch is the lowest epoch whose tokens exceed all that the cluster had issued.
+	NextEpoch uint32 `json:"nextEpoch,omitempty"`
+
+	format byte // 0 stands for 1
 }
 
 // Info describes an object whose checksums are correct.
@@ -116,7 +129,7 @@ func (e *encoder) encode(dst io.Writer, h Header, content io.Reader) error {
 	}
 	sum := sha256.New()
 	summed := io.MultiWriter(dst, sum)
-	if _, err := summed.Write(appendFrame(append([]byte(magic), formatVersion), header)); err != nil {
+	if _, err := summed.Write(appendFrame(append([]byte(magic), max(h.format, 1)), header)); err != nil {
 		return err
 	}
 	frames := bufio.NewWriterSize(&frameWriter{dst: summed}, maxFrameBytes)
@@ -188,7 +201,7 @@ func newObjectReader(src io.Reader) (*objectReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.rawHeader = bytes.Clone(header)
+	r.rawHeader, r.format = bytes.Clone(header), start[len(magic)]
 	if json.Unmarshal(header, &r.Header) != nil || r.Kind != Base && r.Kind != Segment || !clusterIDPattern.MatchString(r.ClusterID) {
 		return nil, corruptf("invalid header")
 	}

@@ -77,7 +77,7 @@ func TestForgeriesAreRejected(t *testing.T) {
 	_, object := encodeRandom(t, d.key, 100)
 	r, err := newObjectReader(bytes.NewReader(object))
 	check(t, err)
-	forged := appendFrame(append([]byte(magic), formatVersion), bytes.Replace(r.rawHeader, []byte("c1"), []byte("c2"), 1))
+	forged := appendFrame(append([]byte(magic), r.format), bytes.Replace(r.rawHeader, []byte("c1"), []byte("c2"), 1))
 	forged = append(forged, object[r.Bytes:len(object)-sha256.Size]...)
 	sum := sha256.Sum256(forged)
 	_, err = decodeAll(t, d, append(forged, sum[:]...))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"os"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 )
 
@@ -44,10 +46,13 @@ type fakeNode struct {
 	table           *locktable.Table
 	log             []raftnode.CommittedEntry
 	compacted, held atomic.Uint64
+	retiring        atomic.Bool
 }
 
 func (*fakeNode) ID() string             { return "n1" }
 func (n *fakeNode) HoldLog(index uint64) { n.held.Store(index) }
+
+func (n *fakeNode) RetiringKeys() bool { return n.retiring.Load() }
 
 func (*fakeNode) Members() []raftnode.Member { return nil }
 
@@ -79,13 +84,16 @@ func (n *fakeNode) ReadCommitted(from uint64, _ int) ([]raftnode.CommittedEntry,
 	if from <= n.compacted.Load() {
 		return nil, raftnode.ErrCompacted
 	}
+	if from > uint64(len(n.log)) {
+		return nil, nil
+	}
 	return n.log[from-1 : min(int(from)+9, len(n.log))], nil
 }
 
 // faultyStore can fail, hang or silently lose the data of writes.
 type faultyStore struct {
 	store.Store
-	down, hung, lossy, slowBases atomic.Bool
+	down, unreadable, hung, lossy, slowBases atomic.Bool
 }
 
 func (s *faultyStore) Put(ctx context.Context, key string, write func(io.Writer) error) error {
@@ -103,12 +111,28 @@ func (s *faultyStore) Put(ctx context.Context, key string, write func(io.Writer)
 	return s.Store.Put(ctx, key, write)
 }
 
+func (s *faultyStore) List(ctx context.Context, dir, after string) iter.Seq2[store.Child, error] {
+	if s.unreadable.Load() {
+		return func(yield func(store.Child, error) bool) { yield(store.Child{}, errors.New("store is unreadable")) }
+	}
+	return s.Store.List(ctx, dir, after)
+}
+
+// setOutage makes both writes and listings fail.
+func (s *faultyStore) setOutage(outage bool) {
+	s.down.Store(outage)
+	s.unreadable.Store(outage)
+}
+
 type fixture struct {
 	*Scheduler
 	t      testing.TB
 	node   *fakeNode
 	faults *faultyStore
 	leader atomic.Bool
+	// skew is added to the append times, and evidence is the last that the scheduler has reported.
+	skew     time.Duration
+	evidence atomic.Pointer[rollback.Evidence]
 }
 
 // newFixture returns a cluster at index 1 with a store in dir. Its scheduler is not running.
@@ -117,11 +141,34 @@ func newFixture(t testing.TB, clusterID, dir string) *fixture {
 	f.Scheduler = NewScheduler(Config{
 		Source: Source{Node: f.node, Barrier: func(context.Context) error { return nil }},
 		Store:  f.faults, Location: open(t, dir).root, Interval: time.Hour, ArchiveInterval: time.Second,
-		IsLeader: f.leader.Load, Logger: slog.New(slog.DiscardHandler),
+		IsLeader: f.leader.Load, Logger: slog.New(slog.DiscardHandler), Report: func(e rollback.Evidence) { f.evidence.Store(&e) },
 	})
 	f.commit(&locktable.Bootstrap{ClusterID: clusterID, SessionKey: 7})
 	return f
 }
+
+// replica returns another node of f's cluster with a copy of its log, and the store in dir.
+func (f *fixture) replica(dir string) *fixture {
+	other := newFixture(f.t, "", dir)
+	other.node.table, other.node.log = locktable.New(), nil
+	other.catchUp(f)
+	return other
+}
+
+// catchUp applies the entries that leader has and f lacks.
+func (f *fixture) catchUp(leader *fixture) {
+	f.node.View(func(t *locktable.Table) {
+		for _, e := range leader.node.log[len(f.node.log):] {
+			entry, err := new(logcodec.Decoder).Decode(e.Frame)
+			check(f.t, err)
+			_, err = raftnode.ApplyEntry(t, e.Index, entry, true)
+			check(f.t, err)
+			f.node.log = append(f.node.log, e)
+		}
+	})
+}
+
+func (f *fixture) dir() string { return f.repo.root.Path() }
 
 func open(t testing.TB, path string) *Repository {
 	location, err := store.Parse(path)
@@ -136,7 +183,7 @@ func (f *fixture) commit(commands ...locktable.Command) {
 		frame, err := logcodec.Encode(logcodec.Entry{Version: t.SemanticsVersion(), Commands: commands})
 		check(f.t, err)
 		t.Apply(locktable.Batch{Index: t.Index() + 1, Version: t.SemanticsVersion(), Commands: commands})
-		f.node.log = append(f.node.log, raftnode.CommittedEntry{Index: t.Index(), Appended: time.Now(), Frame: frame, Hash: t.Hash()})
+		f.node.log = append(f.node.log, raftnode.CommittedEntry{Index: t.Index(), Appended: time.Now().Add(f.skew), Frame: frame, Hash: t.Hash()})
 	})
 }
 
@@ -148,6 +195,18 @@ func (f *fixture) advanceTo(index uint64, pause time.Duration) {
 	}
 }
 
+// skewedBase takes a base backup that is dated f.skew from now.
+func (f *fixture) skewedBase() {
+	check(f.t, f.config.Source.export(f.t.Context(), func(float64) {}, func(h Header, _ func(io.Writer) error) error {
+		e, err := newEncoder(f.t.Context(), f.config.Source.Key)
+		check(f.t, err)
+		h.Time = h.Time.Add(f.skew)
+		return f.node.ExportSnapshot(f.t.Context(), func(_ uint64, _ int64, state io.Reader) error {
+			return f.repo.store.Put(f.t.Context(), h.key(), func(dst io.Writer) error { return e.encode(dst, h, state) })
+		})
+	}))
+}
+
 // base takes a base backup and returns its path.
 func (f *fixture) base() string {
 	check(f.t, f.saveBase(f.t.Context()))
@@ -156,12 +215,9 @@ func (f *fixture) base() string {
 
 // segment archives the entries from first to last and returns the path.
 func (f *fixture) segment(first, last uint64) string {
-	e, err := newEncoder(f.t.Context(), f.config.Source.Key)
+	written, err := (&archiver{Scheduler: f.Scheduler}).writeSegment(f.t.Context(), f.node.log[first-1:last])
 	check(f.t, err)
-	check(f.t, (&archiver{Scheduler: f.Scheduler, encoder: e}).writeSegment(f.t.Context(), f.node.log[first-1:last]))
-	segments, err := f.repo.objects(f.t.Context(), f.config.Source.incarnation(), Segment, last)
-	check(f.t, err)
-	return f.repo.root.Join(segments[0].Key)
+	return f.repo.root.Join(written.Key)
 }
 
 // wantState checks that o selects the state that the node had at index.

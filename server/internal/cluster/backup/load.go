@@ -61,7 +61,8 @@ type State struct {
 	// Point is the last entry that the table includes.
 	Point
 	// newest is the last time at which the incarnation is known to have run, even after the target.
-	newest time.Time
+	newest  time.Time
+	history history
 }
 
 func (p Point) String() string {
@@ -92,28 +93,50 @@ func (r *Repository) Load(ctx context.Context, o LoadOptions) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	for segment := range r.prefetch(ctx, segments) {
-		entries, err := r.decodeSegment(ctx, d, segment)
-		if err != nil {
-			return nil, state.replayError(r.root.Join(segment.Key), err)
-		}
-		more, err := state.replay(entries, o)
-		if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
-			return nil, errorf(fmt.Sprintf("--to-index %d restores the state before this entry", failed.Index-1), "%s: %w", r.root.Join(segment.Key), err)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", r.root.Join(segment.Key), contentError(err))
-		}
-		done += float64(segment.Bytes)
-		report(done)
-		if !more {
+	var excluded Point // the first entry after the target
+	for f := range r.prefetch(ctx, segments) {
+		if f.first > state.Index && excluded.Index != 0 {
 			break
+		}
+		s, err := r.decodeSegment(ctx, d, f)
+		if needed := f.Index > state.Index && excluded.Index == 0; err != nil && needed {
+			return nil, state.replayError(r.root.Join(f.Key), err)
+		} else if err != nil { // it was only read for comparison
+			continue
+		}
+		if err = state.history.checkSegment(s); err == nil && excluded.Index == 0 {
+			excluded, err = state.replay(s.entries, o)
+		}
+		if excluded.Index == 0 && state.Index == o.ToIndex {
+			excluded.Index = state.Index + 1
+		}
+		if err != nil {
+			return nil, explainReplay(r.root.Join(f.Key), err)
+		}
+		done += float64(f.Bytes)
+		report(done)
+	}
+	if !o.ToTime.IsZero() {
+		if err := r.checkTimeTarget(ctx, o.ToTime, state, excluded); err != nil {
+			return nil, err
 		}
 	}
 	return state, nil
 }
 
-// plan chooses the objects to read, and sets state.newest.
+func explainReplay(location string, err error) error {
+	if failed, ok := errors.AsType[*raftnode.EntryError](err); ok {
+		return errorf(fmt.Sprintf("--to-index %d restores the state before this entry", failed.Index-1), "%s: %w", location, err)
+	}
+	if isSplice(err) {
+		return errorf("disks were reverted or copied; move the objects of one history out of the store, or choose an earlier state with --to-index",
+			"%s: %w", location, err)
+	}
+	return fmt.Errorf("%s: %w", location, contentError(err))
+}
+
+// plan chooses the objects to read, and sets state.newest. It includes the segments that only overlap the needed
+// ones, because they may contradict them.
 func (r *Repository) plan(ctx context.Context, o LoadOptions, state *State) (base Object, segments []Object, err error) {
 	if r.IsFile() {
 		if o.hasTarget() || o.BaseIndex != 0 {
@@ -137,12 +160,16 @@ func (r *Repository) plan(ctx context.Context, o LoadOptions, state *State) (bas
 		}
 		return base, nil, errorf(hint, "the target is before the oldest base backup, at %v", t.Bases[0].Point)
 	}
-	if segments, err = r.segmentsAfter(ctx, t.Incarnation, base.Index); err != nil {
+	if segments, err = r.segmentsAfter(ctx, t.Incarnation, base.Index-1); err != nil {
 		return base, nil, err
 	}
-	state.newest = slices.MaxFunc(slices.Concat(t.Bases, segments), func(a, b Object) int { return a.Time.Compare(b.Time) }).Time
-	segments, err = follow(base.Point, segments).upTo(o, base, t.Bases)
-	return base, segments, err
+	state.newest = lastRunTime(slices.Concat(t.Bases, segments))
+	needed, err := follow(base.Point, segments).upTo(o, base, t.Bases)
+	if err != nil || len(needed) == 0 && o.hasTarget() {
+		return base, nil, err
+	}
+	end := max(base.Index, lastObject(needed).Index)
+	return base, slices.DeleteFunc(segments, func(s Object) bool { return s.first > end }), nil
 }
 
 // upTo returns the segments that lead from base to the target.
@@ -182,7 +209,7 @@ func (r *Repository) selectTimeline(ctx context.Context, o LoadOptions) (Timelin
 		return Timeline{}, errorf("choose one with --from-epoch, or pass --latest if no rehearsal writes to this store",
 			"%s has backups of several epochs: %s", r.root, describe(found))
 	}
-	return slices.MaxFunc(found, func(a, b Timeline) int { return a.newestBase().Time.Compare(b.newestBase().Time) }), nil
+	return latest(found)
 }
 
 func describe(timelines []Timeline) string {
@@ -202,7 +229,7 @@ func (s *State) readBase(ctx context.Context, d *decoder, object *objectReader, 
 			"the backup is of another cluster or epoch: cluster %s, epoch %d", object.ClusterID, object.Epoch)
 	}
 	s.Point = Point{object.Index, object.Time}
-	s.newest = cmp.Or(s.newest, s.Time)
+	s.newest, s.history = cmp.Or(s.newest, s.Time), history{s.Index, []digest{object.Last}}
 	return d.decode(ctx, object, func(content io.Reader) (err error) {
 		_, s.Table, err = snapshot.ReadTable(content)
 		return err
@@ -228,7 +255,7 @@ func (r *Repository) prefetch(ctx context.Context, segments []Object) iter.Seq[f
 			for _, segment := range segments[len(results):min(i+prefetchDepth, len(segments))] {
 				result := make(chan fetched, 1)
 				results = append(results, result)
-				go func() { result <- r.fetch(ctx, segment) }()
+				go func() { result <- r.fetch(ctx, segment, maxSegmentBytes) }()
 			}
 			if !yield(<-results[i]) {
 				return
@@ -237,29 +264,36 @@ func (r *Repository) prefetch(ctx context.Context, segments []Object) iter.Seq[f
 	}
 }
 
-func (r *Repository) fetch(ctx context.Context, o Object) fetched {
+func (r *Repository) fetch(ctx context.Context, o Object, maxBytes int64) fetched {
 	src, _, err := r.store.Get(ctx, o.Key)
 	if err != nil {
 		return fetched{o, nil, err}
 	}
 	defer src.Close()
-	data, err := io.ReadAll(io.LimitReader(src, maxSegmentBytes))
+	data, err := io.ReadAll(io.LimitReader(src, maxBytes))
 	return fetched{o, data, cmp.Or(ctx.Err(), err)}
 }
 
-func (r *Repository) decodeSegment(ctx context.Context, d *decoder, f fetched) (entries []raftnode.CommittedEntry, err error) {
+// segment is a decoded log segment.
+type segment struct {
+	Header
+	entries []raftnode.CommittedEntry
+}
+
+func (r *Repository) decodeSegment(ctx context.Context, d *decoder, f fetched) (s segment, err error) {
 	object, err := newObjectReader(bytes.NewReader(f.data))
 	if err = cmp.Or(f.err, err); err != nil {
-		return nil, err
+		return s, err
 	}
 	if err := r.checkName(f.Key, object.Header); err != nil {
-		return nil, err
+		return s, err
 	}
+	s.Header = object.Header
 	err = d.decode(ctx, object, func(content io.Reader) (err error) {
-		entries, err = readEntries(content, object.Header)
+		s.entries, err = readEntries(content, object.Header)
 		return err
 	})
-	return entries, err
+	return s, err
 }
 
 func (s *State) replayError(location string, err error) error {
@@ -269,8 +303,8 @@ func (s *State) replayError(location string, err error) error {
 	return fmt.Errorf("%s: %w", location, err)
 }
 
-// replay applies the entries that follow s.Index. more is false once an entry is after the target.
-func (s *State) replay(entries []raftnode.CommittedEntry, o LoadOptions) (more bool, err error) {
+// replay applies the entries that follow s.Index. It returns the first one after the target, or zero.
+func (s *State) replay(entries []raftnode.CommittedEntry, o LoadOptions) (excluded Point, err error) {
 	defer func() { // decoding and hashing can panic too
 		if p := recover(); p != nil {
 			err = &raftnode.EntryError{Index: s.Index, Panic: p, Commands: "its commands are unknown"}
@@ -283,22 +317,23 @@ func (s *State) replay(entries []raftnode.CommittedEntry, o LoadOptions) (more b
 			continue
 		}
 		if o.excludes(next) {
-			return false, nil
+			return next, nil
 		}
 		s.Point = next
+		s.history.add(e)
 		if len(e.Frame) == 0 {
 			continue
 		}
 		entry, err := frames.Decode(e.Frame)
 		if err != nil {
-			return false, fmt.Errorf("entry %d: %w", e.Index, err)
+			return Point{}, fmt.Errorf("entry %d: %w", e.Index, err)
 		}
 		if _, err := raftnode.ApplyEntry(s.Table, e.Index, entry, true); err != nil {
-			return false, err
+			return Point{}, err
 		}
 		if e.Hash != 0 && s.Table.Hash() != e.Hash {
-			return false, fmt.Errorf("the state after entry %d differs from the one that the cluster had", e.Index)
+			return Point{}, fmt.Errorf("the state after entry %d differs from the one that the cluster had; the archive may mix two histories", e.Index)
 		}
 	}
-	return true, nil
+	return Point{}, nil
 }

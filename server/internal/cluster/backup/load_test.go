@@ -90,7 +90,7 @@ func TestLoadRejectsNewerAndDivergentContent(t *testing.T) {
 	e, err := newEncoder(t.Context(), f.config.Source.Key)
 	check(t, err)
 	var object bytes.Buffer
-	check(t, e.encode(&object, f.config.Source.header(Base, f.current().base.Point), bytes.NewReader(state)))
+	check(t, e.encode(&object, f.config.Source.header(Base, 0, f.current().base.Point), bytes.NewReader(state)))
 	check(t, os.WriteFile(path, object.Bytes(), 0o600))
 	f.wantLoadError(LoadOptions{}, "from a newer version: snapshot has format")
 }
@@ -98,6 +98,7 @@ func TestLoadRejectsNewerAndDivergentContent(t *testing.T) {
 // HF-24.8
 func TestLoadDoesNotGuessTheIncarnation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(recovery.EpochStart(50)))
 		dir := t.TempDir()
 		live, rehearsal := newFixture(t, "c1", dir), newFixture(t, "c1", dir)
 		live.wantLoadError(LoadOptions{}, "no backups found")
@@ -106,7 +107,7 @@ func TestLoadDoesNotGuessTheIncarnation(t *testing.T) {
 		})
 		rehearsal.base()
 		live.advanceTo(3, time.Second)
-		live.base()
+		live.skewedBase() // a scheduler that has not seen the rehearsal start would take it for a recovery
 		live.wantLoadError(LoadOptions{}, "several epochs")
 		live.wantState(LoadOptions{Epoch: new(live.node.table.Epoch())}, 3)
 		live.wantState(LoadOptions{Latest: true}, 3)

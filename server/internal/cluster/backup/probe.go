@@ -72,7 +72,7 @@ func (s *Scheduler) findDamage(ctx context.Context, st schedulerState) (damage, 
 	if end := follow(st.base.Point, segments).end.Index; end < st.restorable {
 		return fmt.Errorf("archived log entries from index %d are missing from the store", end+1), nil
 	}
-	header, err := s.repo.read(ctx, st.base.Key, func(float64) {}, func(*objectReader) error { return nil })
+	header, err := s.repo.header(ctx, st.base.Key)
 	if isDamaged(err) {
 		return fmt.Errorf("%w: %s", errBaseLost, location), nil
 	}

@@ -24,6 +24,7 @@ type Node interface {
 	ExportSnapshot(ctx context.Context, read func(index uint64, size int64, state io.Reader) error) error
 	ReadCommitted(from uint64, maxBytes int) ([]raftnode.CommittedEntry, error)
 	HoldLog(index uint64)
+	RetiringKeys() bool
 }
 
 // Source takes backups of a running node.
@@ -57,7 +58,7 @@ func (s Source) export(ctx context.Context, progress Progress, put func(Header, 
 		return err
 	}
 	return s.Node.ExportSnapshot(ctx, func(index uint64, size int64, state io.Reader) error {
-		h := s.header(Base, Point{index, time.Now()})
+		h := s.header(Base, 0, Point{index, time.Now()})
 		for _, m := range s.Node.Members() {
 			if m.Voter {
 				h.Voters = append(h.Voters, m.Address)
@@ -79,11 +80,38 @@ func (s Source) incarnation() (in Incarnation) {
 	return in
 }
 
-func (s Source) header(kind Kind, p Point) Header {
-	return Header{
-		Kind: kind, Incarnation: s.incarnation(), Index: p.Index, Time: p.Time.UTC().Truncate(time.Millisecond),
+// header describes an object that ends at p. first is 0 for a base backup.
+func (s Source) header(kind Kind, first uint64, p Point) Header {
+	h := Header{
+		Kind: kind, Incarnation: s.incarnation(), First: first, Index: p.Index, Time: p.Time.UTC().Truncate(time.Millisecond),
 		NodeID: s.Node.ID(), ServerVersion: s.ServerVersion,
 	}
+	s.Node.View(func(t *locktable.Table) {
+		if t.SemanticsVersion() >= chainedSemantics {
+			h.format, h.NextEpoch = chainedFormat, t.MinNextEpoch()
+		}
+	})
+	if h.format == chainedFormat {
+		h.Previous, h.Last = s.digestAt(max(first, 1)-1), s.digestAt(p.Index)
+	}
+	return h
+}
+
+// entry returns an applied entry, if the log has it.
+func (s Source) entry(index uint64) (_ raftnode.CommittedEntry, ok bool) {
+	if index > 0 {
+		if entries, _ := s.Node.ReadCommitted(index, 1); len(entries) > 0 { // a storage error stops the node
+			return entries[0], true
+		}
+	}
+	return raftnode.CommittedEntry{}, false
+}
+
+func (s Source) digestAt(index uint64) digest {
+	if e, ok := s.entry(index); ok {
+		return digestOf(e)
+	}
+	return 0
 }
 
 // observedReader reports the size of each read, which is at most maxFrameBytes.
@@ -137,6 +165,12 @@ func (r *Repository) Inspect(ctx context.Context) (Info, error) { return r.inspe
 
 func (r *Repository) inspect(ctx context.Context, key string) (Info, error) {
 	return r.read(ctx, key, func(float64) {}, (*objectReader).finish)
+}
+
+// header reads only the header of an object.
+func (r *Repository) header(ctx context.Context, key string) (Header, error) {
+	info, err := r.read(ctx, key, func(float64) {}, func(*objectReader) error { return nil })
+	return info.Header, err
 }
 
 // read opens an object and calls consume. Errors name the object.

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
@@ -64,13 +65,15 @@ func TestNewLeaderContinuesArchiveAndSchedule(t *testing.T) {
 		f.wantStore("1 [1,35]")
 
 		f.setLeader(false)
-		f.advanceTo(40, time.Second)
+		f.advanceTo(40, 0)
 		f.base() // ahead of the archive
 		f.wantStore("1 40 [1,35] [40,40]")
-		if f.Status() != nil || f.node.held.Load() != 0 {
+		if f.Status() != nil || f.node.held.Load() != 35 {
 			t.Errorf("a follower reports %v and holds index %d", f.Status(), f.node.held.Load())
 		}
+		f.faults.down.Store(true)
 		f.advanceTo(42, 29*time.Minute)
+		f.faults.down.Store(false)
 		f.setLeader(true)
 		f.wantStore("1 40 [1,42]")
 		settle(2 * time.Minute)
@@ -86,8 +89,8 @@ func TestOutageIsReportedAndRepaired(t *testing.T) {
 		f.faults.hung.Store(true)
 		f.advanceTo(3, time.Minute)
 		f.wantFailure("deadline exceeded")
-		if lag := f.Status().GetArchiveLag().AsDuration(); lag < 2*time.Minute || f.node.held.Load() != 2 {
-			t.Fatalf("got a lag of %v and a hold from %d, want 2m and 2", lag, f.node.held.Load())
+		if lag := f.Status().GetArchiveLag().AsDuration(); lag < 2*time.Minute || f.node.held.Load() != 1 {
+			t.Fatalf("got a lag of %v and a hold from %d, want 2m and 1", lag, f.node.held.Load())
 		}
 		f.faults.hung.Store(false)
 		settle(segmentTimeout)
@@ -96,6 +99,11 @@ func TestOutageIsReportedAndRepaired(t *testing.T) {
 
 		f.faults.down.Store(true)
 		f.advanceTo(5, maxHoldTime)
+		if held := f.node.held.Load(); held != 3 {
+			t.Fatalf("the log is held from index %d, want 3", held)
+		}
+		f.node.retiring.Store(true)
+		settle(time.Second)
 		if held := f.node.held.Load(); held != 0 {
 			t.Fatalf("the log is still held from index %d", held)
 		}
@@ -144,7 +152,7 @@ func TestRetentionKeepsTheWholeWindow(t *testing.T) {
 		settle(10 * time.Minute)
 		f.wantFailure("truncated")
 		f.wantStore("4 5 6 7 [4,7]")
-		check(t, f.repo.prune(t.Context(), f.config.Source.incarnation(), time.Now()))
+		check(t, f.repo.prune(t.Context(), f.config.Source.incarnation(), age.New(), 0))
 		f.wantStore("6 7 [6,7]")
 	})
 }
@@ -156,17 +164,6 @@ func TestLongLogCausesAnEarlyBaseBackup(t *testing.T) {
 		f.update(func(st *schedulerState) { st.replayBytes = maxReplayBytes })
 		f.advanceTo(3, time.Minute)
 		f.wantStore("1 2 [1,3]")
-	})
-}
-
-func TestRolledBackClusterIsReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir := t.TempDir()
-		original, copied := newFixture(t, "c1", dir), newFixture(t, "c1", dir)
-		original.advanceTo(5, 0)
-		original.base()
-		copied.start()
-		copied.wantFailure("rolled back")
 	})
 }
 

@@ -25,7 +25,7 @@ func (s *Scheduler) Status() *v1.BackupStatus {
 		LastBackupIndex: st.base.Index, LastBackupBytes: uint64(st.base.Bytes), ArchivedIndex: st.restorable,
 	}
 	if st.base.Key != "" {
-		status.LastBackupTime, status.LastBackupAge = timestamppb.New(st.base.Time), durationpb.New(age(st.base.Time))
+		status.LastBackupTime, status.LastBackupAge = timestamppb.New(st.base.Time), durationpb.New(ageOf(st.base.Time))
 	}
 	if s.config.ArchiveInterval > 0 {
 		status.ArchiveLag = durationpb.New(s.lag(st))
@@ -36,13 +36,13 @@ func (s *Scheduler) Status() *v1.BackupStatus {
 	return status
 }
 
-func age(t time.Time) time.Duration { return max(time.Since(t), 0).Truncate(time.Millisecond) }
+func ageOf(t time.Time) time.Duration { return max(time.Since(t), 0).Truncate(time.Millisecond) }
 
 func (s *Scheduler) lag(st schedulerState) time.Duration {
 	if s.config.ArchiveInterval == 0 || st.restorable >= s.config.Source.Node.AppliedIndex() {
 		return 0
 	}
-	return age(st.completeAt)
+	return ageOf(st.completeAt)
 }
 
 // Only the leader exports these gauges.
@@ -92,7 +92,7 @@ func (s *Scheduler) Collect(ch chan<- prometheus.Metric) {
 		failing = 1
 	}
 	for desc, value := range map[*prometheus.Desc]float64{
-		ageDesc: age(cmp.Or(st.base.Time, st.completeAt)).Seconds(), intervalDesc: s.config.Interval.Seconds(),
+		ageDesc: ageOf(cmp.Or(st.base.Time, st.completeAt)).Seconds(), intervalDesc: s.config.Interval.Seconds(),
 		sizeDesc: float64(st.base.Bytes), failingDesc: failing, lagDesc: s.lag(st).Seconds(),
 	} {
 		ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value)

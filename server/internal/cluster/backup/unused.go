@@ -2,63 +2,62 @@ package backup
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
+	"errors"
+	"io/fs"
+	"os"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
-// unusedCheckTimeout is the longest that an unavailable store delays a bootstrap (HF-24.5).
+// unusedCheckTimeout bounds one attempt to read the store before a bootstrap.
 const unusedCheckTimeout = 5 * time.Second
 
-// CheckUnused returns an error if the store at url has backups, in which case no new cluster may be
-// bootstrapped with it (HF-10.9). It only warns if it cannot tell. An empty url passes.
-func CheckUnused(ctx context.Context, url string, openS3 store.OpenS3, log *slog.Logger) error {
+// CheckUnused returns an Error unless the store at url can be read and has no backups. Only then may a new
+// cluster be bootstrapped with it (HF-10.9). An empty url passes.
+func CheckUnused(ctx context.Context, url string, openS3 store.OpenS3) error {
 	if url == "" {
 		return nil
 	}
-	cluster, err := findClusterWithTimeout(ctx, url, openS3)
-	if cluster != "" {
-		return fmt.Errorf("--backup-url has backups of cluster %s, whose held locks a new cluster would grant again", cluster)
-	}
-	if err != nil && ctx.Err() == nil {
-		log.Warn("bootstrapping although the backup store could not be checked for an earlier cluster", "error", err)
-	}
-	return context.Cause(ctx)
-}
-
-func findClusterWithTimeout(ctx context.Context, url string, openS3 store.OpenS3) (string, error) {
-	location, err := store.Parse(url)
-	if err != nil {
-		return "", err
-	}
 	ctx, cancel := context.WithTimeout(ctx, unusedCheckTimeout)
 	defer cancel()
-	var cluster string
+	found, err := withStore(ctx, url, openS3, func(r *Repository) ([]Timeline, error) { return r.findTimelines(ctx) })
+	const unreadable = "--backup-url cannot be read, so it may have the backups of an earlier cluster: %w"
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return errorf("mount the volume that has the backups or, for a new cluster, create the directory", unreadable, err)
+	case err != nil:
+		return errorf("make the store available, or correct --backup-url and its credentials", unreadable, err)
+	case len(found) > 0:
+		return errorf("empty the data directory of one node and run holdfast backup restore there, or give the new cluster its own --backup-url",
+			"--backup-url has backups of cluster %s, whose held locks a new cluster would grant again", found[0].ClusterID)
+	}
+	return nil
+}
+
+// withStore calls read with the store at url, and returns when ctx ends at the latest. A directory must exist,
+// because one that is not mounted yet would pass for an empty store.
+func withStore[T any](ctx context.Context, url string, openS3 store.OpenS3, read func(*Repository) (T, error)) (zero T, err error) {
+	location, err := store.Parse(url)
+	if err != nil {
+		return zero, err
+	}
+	var result T
 	done := make(chan error, 1)
 	go func() { // a call to a network file system cannot be cancelled
-		var findErr error
-		cluster, findErr = findCluster(ctx, location, openS3)
-		done <- findErr
+		s, err := location.Open(ctx, openS3)
+		if err == nil && location.Path() != "" {
+			_, err = os.Stat(location.Path())
+		}
+		if err == nil {
+			result, err = read(&Repository{store: s, root: location})
+		}
+		done <- err
 	}()
 	select {
 	case err := <-done:
-		return cluster, err
+		return result, err
 	case <-ctx.Done():
-		return "", ctx.Err()
+		return zero, ctx.Err()
 	}
-}
-
-// findCluster returns the ID of a cluster that has a base backup in the store at location, or "".
-func findCluster(ctx context.Context, location store.Location, openS3 store.OpenS3) (string, error) {
-	s, err := location.Open(ctx, openS3)
-	if err != nil {
-		return "", err
-	}
-	found, err := (&Repository{store: s, root: location}).findTimelines(ctx)
-	if len(found) == 0 {
-		return "", err
-	}
-	return found[0].ClusterID, nil
 }

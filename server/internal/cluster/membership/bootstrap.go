@@ -36,7 +36,14 @@ func (g *bootstrapGuard) objection() error {
 	return nil
 }
 
-const usedStoreHint = "empty the data directory of one node and run holdfast backup restore there, or give the new cluster its own --backup-url"
+// hintOf returns the advice that comes with an error of DiscoveryConfig.CheckStoreUnused.
+func hintOf(err error) string {
+	var hinted interface{ Hint() string }
+	if errors.As(err, &hinted) {
+		return hinted.Hint()
+	}
+	return ""
+}
 
 // CheckSafeToBootstrap fails if an existing cluster has a member at this node's address. A second
 // cluster at that address would grant locks that are already held in the first.
@@ -58,7 +65,7 @@ func CheckSafeToBootstrap(ctx context.Context, config DiscoveryConfig) error {
 	}
 	if dir.ClusterID() == "" {
 		if err := config.CheckStoreUnused(ctx); err != nil {
-			return cmp.Or[error](context.Cause(ctx), &SafetyError{"cannot bootstrap: " + err.Error(), usedStoreHint})
+			return cmp.Or[error](context.Cause(ctx), &SafetyError{"cannot bootstrap: " + err.Error(), hintOf(err)})
 		}
 	}
 	if !dir.JoinPending() {

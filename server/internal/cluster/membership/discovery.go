@@ -47,7 +47,7 @@ type DiscoveryConfig struct {
 	BootstrapExpect int
 	// BootstrapWait is how long the node listens for an existing cluster before it creates one.
 	BootstrapWait time.Duration
-	// CheckStoreUnused returns an error if the backup store has backups of an earlier cluster.
+	// CheckStoreUnused returns an error with a hint if the backup store may have backups of an earlier cluster.
 	CheckStoreUnused func(context.Context) error
 	Logger           *slog.Logger
 }
@@ -116,7 +116,6 @@ type survey struct {
 func (d *Discovery) Run(ctx context.Context) error {
 	started := time.Now()
 	guard := bootstrapGuard{contactedBy: d.config.Port.ContactedBy(), listenUntil: started.Add(d.config.BootstrapWait)}
-	checkStore := sync.OnceValue(func() error { return d.config.CheckStoreUnused(ctx) })
 	logged := ""
 	for interval := initialJoinBackoff; ; interval = min(2*interval, maxDiscoveryInterval) {
 		found := d.survey(ctx, d.describe(d.state.Load()))
@@ -124,7 +123,7 @@ func (d *Discovery) Run(ctx context.Context) error {
 			return &JoinError{d.WaitingFor()}
 		}
 		found.objection = guard.objection()
-		persist, err := d.decide(ctx, found, checkStore)
+		persist, err := d.decide(ctx, found)
 		if err == nil {
 			d.state.Store(nil) // stop reporting "no state" before writing state
 			if err := persist(); err != nil {
@@ -148,7 +147,7 @@ func (d *Discovery) Run(ctx context.Context) error {
 }
 
 // decide returns a function that persists this node's cluster, or the reason to keep waiting.
-func (d *Discovery) decide(ctx context.Context, found survey, checkStore func() error) (persist func() error, waitReason error) {
+func (d *Discovery) decide(ctx context.Context, found survey) (persist func() error, waitReason error) {
 	dir := d.config.Dir
 	clusterID, initial, err := found.existingCluster()
 	if err != nil {
@@ -170,8 +169,8 @@ func (d *Discovery) decide(ctx context.Context, found survey, checkStore func() 
 	if first := initial[0]; first.ID != dir.NodeID() {
 		return nil, fmt.Errorf("node %s at %s is responsible for bootstrapping; check its log", first.ID, first.Address)
 	}
-	if err := checkStore(); err != nil {
-		return nil, fmt.Errorf("%w; %s", err, usedStoreHint)
+	if err := d.config.CheckStoreUnused(ctx); err != nil {
+		return nil, fmt.Errorf("%w; %s", err, hintOf(err))
 	}
 	for _, f := range initial[1:] {
 		if _, err := d.config.Peers.probe(ctx, f.ID, f.Address); err != nil {

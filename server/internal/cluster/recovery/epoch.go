@@ -41,8 +41,11 @@ func TokenOffset(recoveryID uint32) uint32 {
 	return uint32(uint64(recoveryID) * locktable.MaxTokenOffset >> 32)
 }
 
+// EpochStart returns the time at which the clock first yields an epoch.
+func EpochStart(epoch uint32) time.Time { return time.Unix(epochOriginUnix+int64(epoch), 0).UTC() }
+
 // epochEnd returns the time from which the clock yields a higher epoch.
-func epochEnd(epoch uint32) time.Time { return time.Unix(epochOriginUnix+int64(epoch)+1, 0).UTC() }
+func epochEnd(epoch uint32) time.Time { return EpochStart(epoch).Add(time.Second) }
 
 func chooseEpoch(now time.Time, src Source, opts Options) (epoch uint32, warnings []string, err error) {
 	lowest := max(int64(src.Table.MinNextEpoch()), int64(opts.KnownEpoch)+1)

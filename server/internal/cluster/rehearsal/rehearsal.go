@@ -13,7 +13,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
-	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
@@ -23,15 +22,19 @@ const (
 )
 
 // Run restores state to a temporary directory, waits until a node on it is ready, and deletes it. The node
-// knows no peer and no store, and grants nothing (HF-24.10). Run consumes state.Table.
-func Run(ctx context.Context, state *backup.State, key encryption.KeySource) error {
+// knows no peer and no store, and grants nothing (HF-24.10). Run chooses the epoch as a restore from repo with
+// opts would, and fails where that would. It consumes state.Table.
+func Run(ctx context.Context, repo *backup.Repository, state *backup.State, opts recovery.Options) error {
+	known, err := repo.KnownEpoch(ctx, state)
+	if err != nil && !repo.IsFile() {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "holdfast-rehearsal-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	// Any epoch is safe, because the node issues no tokens.
-	opts := recovery.Options{Dir: dir, Key: key, Grace: recovery.MaxGrace, Epoch: state.Table.MinNextEpoch(), AllowFutureEpoch: true}
+	opts.Dir, opts.Grace, opts.KnownEpoch = dir, recovery.MaxGrace, known
 	if _, err := recovery.Run(ctx, state.RecoverySource(), opts); err != nil {
 		return err
 	}
@@ -39,7 +42,7 @@ func Run(ctx context.Context, state *backup.State, key encryption.KeySource) err
 	ctx, cancel := context.WithTimeoutCause(ctx, readyTimeout, fmt.Errorf("the node was not ready within %v", readyTimeout))
 	defer cancel()
 	node, err := serve.Start(ctx, serve.Config{
-		Dir: dir, EncryptionKey: key, ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", Authenticate: true,
+		Dir: dir, EncryptionKey: opts.Key, ClientAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", Authenticate: true,
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -37,6 +37,7 @@ func TestFullDisk(t *testing.T) {
 	const noSpace = "no space left on device"
 	disk := smallDisk(t)
 	archive, filler, target := filepath.Join(disk, "store"), filepath.Join(disk, "filler"), filepath.Join(disk, "restored")
+	check(t, os.Mkdir(archive, 0o700))
 	c := startCluster(t, 1, "--backup-url", archive, "--backup-archive-interval=100ms")
 	c.awaitArchived(c.acquire("before"))
 	if err := os.WriteFile(filler, make([]byte, diskBytes), 0o600); !errors.Is(err, syscall.ENOSPC) {

@@ -41,6 +41,7 @@ func (c *cluster) rejects(want, source string, args ...string) {
 func TestBadInputDestroysNothing(t *testing.T) {
 	t.Parallel()
 	archive := filepath.Join(t.TempDir(), "store")
+	check(t, os.Mkdir(archive, 0o700))
 	c := startCluster(t, 1, "--backup-url", archive, "--backup-archive-interval=100ms")
 	for i := range 5 {
 		c.awaitArchived(c.acquire(fmt.Sprint("lock-", i)))

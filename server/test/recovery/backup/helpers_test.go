@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	testbinary.Main(m, &binary, "failpoints")
+	testbinary.Main(m, &binary, "failpoints", clockshift.Tag)
 }
 
 func check(t *testing.T, err error) {

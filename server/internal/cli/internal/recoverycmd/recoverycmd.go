@@ -35,10 +35,15 @@ func AddFlags(cmd *cobra.Command, f *recovery.Options) {
 	flags := cmd.Flags()
 	flags.BoolVar(&f.DryRun, "dry-run", false, "report what would be lost, and write nothing")
 	flags.DurationVar(&f.Grace, "grace", recovery.DefaultGrace, "time without grants; use the longest session TTL plus lock delay")
-	flags.Uint32Var(&f.Epoch, "epoch", 0, "lowest epoch to use (default: seconds since 2026-01-01 UTC)")
-	flags.BoolVar(&f.AllowFutureEpoch, "allow-future-epoch", false, AllowFutureEpochUsage)
+	AddEpochFlags(cmd, f)
 	flags.StringVar(&f.ReplaceCluster, "replace-cluster", "",
 		"let the new node stop the cluster with this `ID` even if it has a quorum, which ends all of its locks")
+}
+
+// AddEpochFlags adds the flags that choose the epoch.
+func AddEpochFlags(cmd *cobra.Command, f *recovery.Options) {
+	cmd.Flags().Uint32Var(&f.Epoch, "epoch", 0, "lowest epoch to use (default: seconds since 2026-01-01 UTC)")
+	cmd.Flags().BoolVar(&f.AllowFutureEpoch, "allow-future-epoch", false, AllowFutureEpochUsage)
 }
 
 // NewSurveyor returns a Surveyor that authenticates as the node with the given settings.
