@@ -18,7 +18,7 @@ const current = locktable.MaxSemanticsVersion
 // nextRelease lists edits to package locktable that add a semantics version and a replicated field, as a
 // release would. Once that version is active, snapshots and state hashes differ from this build's.
 var nextRelease = []struct{ file, after, insert string }{
-	{"version.go", fmt.Sprint("const MaxSemanticsVersion = ", current), " + 1"},
+	{"version.go", fmt.Sprint("const MaxSemanticsVersion = version", current), " + 1"},
 	{"state_extension.go", "\n\tfirstUnknownTag", " = extNext + 1\nextNext extensionTag = iota"},
 	{"state_encode.go", "e.extension(extMemoryFull, g.memoryFull)", "\ne.extension(extNext, g.version == MaxSemanticsVersion)"},
 	{"state_decode.go", "g.memoryFull = d.extension(extMemoryFull)", "\nd.extension(extNext)"},

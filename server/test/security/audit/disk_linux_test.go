@@ -53,10 +53,10 @@ func TestFullDisk(t *testing.T) {
 	for i := range 64 {
 		names = append(names, c.billing.Lock(fmt.Sprintf("payments/%d%s", i, strings.Repeat("x", 200))))
 	}
-	var last int64
+	grants := 1 // held
 	cycle := func(ctx context.Context) error {
-		return c.billing.All(names...).Do(ctx, func(_ context.Context, h *holdfast.Handle) error {
-			last = h.Token()
+		return c.billing.All(names...).Do(ctx, func(context.Context, *holdfast.Handle) error {
+			grants++
 			return nil
 		})
 	}
@@ -92,7 +92,7 @@ func TestFullDisk(t *testing.T) {
 
 	c.Stop(c.ctx)
 	c.run(0, "audit", "verify", dir, "--public-key", filepath.Join(node.Dir, "audit.pub"))
-	if got, want := int64(len(grantsIn(t, dir))), last-held.Token()+1; got != want {
-		t.Errorf("got %d recorded grants, want %d", got, want)
+	if got := len(grantsIn(t, dir)); got != grants {
+		t.Errorf("got %d recorded grants, want %d", got, grants)
 	}
 }
