@@ -2074,7 +2074,7 @@ components:
         reconciled:
           type: boolean
           title: reconciled
-          description: False while the responding cluster is new or recovered, and serves no namespace.
+          description: False while the responding cluster is new, recovered or unconfirmed (HF-31.16), and grants no locks.
         error:
           type: string
           title: error
@@ -7680,8 +7680,8 @@ paths:
         - NamespaceService
       summary: ForceReconcile
       description: |-
-        ForceReconcile makes a recovered cluster serve the namespaces in its own state without consulting
-         other clusters. If one has moved since the backup, two clusters can grant the same lock.
+        ForceReconcile makes a recovered or unconfirmed cluster serve the namespaces in its own state without
+         consulting other clusters. If one has moved since the backup, two clusters can grant the same lock.
       operationId: NamespaceService_ForceReconcile
       parameters:
         - name: Connect-Protocol-Version

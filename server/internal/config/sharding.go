@@ -17,6 +17,8 @@ type Sharding struct {
 	CertFile  string   `key:"cert_file" help:"client certificate for calls to other clusters"`
 	KeyFile   string   `key:"key_file" help:"private key of --sharding-cert-file"`
 	CAFile    string   `key:"ca_file" help:"CA bundle used to verify other clusters (default: system roots)"`
+
+	StartOffline bool `key:"start_offline" help:"in a member cluster, grant locks after an outage even if the directory does not respond; unsafe if the cluster was declared lost or reverted"`
 }
 
 const (
@@ -38,6 +40,8 @@ func (s Sharding) Endpoints() map[string][]string {
 func (c *Config) validateSharding() error {
 	s := c.Sharding
 	switch {
+	case s.StartOffline && len(s.Directory) == 0:
+		return Errorf(shardingHint, "--sharding-start-offline applies only to a member cluster, which has --sharding-directory")
 	case s.Name+s.TokenFile+s.CertFile+s.KeyFile+s.CAFile == "" && len(s.Clusters)+len(s.Directory) == 0:
 		return nil
 	case s.Name == "":

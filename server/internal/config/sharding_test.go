@@ -15,6 +15,7 @@ func TestShardingSettings(t *testing.T) {
 		"<nil>":                       {Name: "east", Clusters: []string{"east=http://[::1]:7480/", "west=https://west"}},
 		"--sharding-name is required": {Directory: secure},
 		"at most 40 letters":          {Name: "a b", Directory: secure},
+		"only to a member cluster":    {Name: "east", Clusters: []string{"east=https://east"}, StartOffline: true},
 		"exactly one of":              {Name: "west"},
 		"must include this cluster":   {Name: "east", Clusters: []string{"west=https://west"}},
 		"listed for both":             {Name: "east", Clusters: []string{"east=https://a", "west=https://a/"}},

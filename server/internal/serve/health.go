@@ -14,6 +14,7 @@ import (
 // report implements membership.Config.Report.
 func (s *Server) report() membership.Report {
 	report := membership.Report{Health: s.health(), Backup: &v1.BackupStatus{}, Standby: s.standby.Status()}
+	report.MembershipConfirmed = s.sharding.continuity.Confirmed()
 	if s.backups != nil {
 		report.Backup = s.backups.Status()
 	}

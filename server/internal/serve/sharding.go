@@ -8,14 +8,18 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/directory"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
+
+const continuityInterval = 100 * time.Millisecond
 
 // sharding connects package directory to the node. It implements directory.Local and rpc.Directory.
 type sharding struct {
 	*directory.Node
-	server    *Server
-	transport *directory.HTTPTransport
+	server     *Server
+	transport  *directory.HTTPTransport
+	continuity directory.Continuity
 }
 
 func newSharding(s *Server) *sharding {
@@ -23,6 +27,7 @@ func newSharding(s *Server) *sharding {
 	sh := &sharding{server: s, transport: directory.NewHTTPTransport(settings)}
 	sh.Node = directory.New(directory.Config{
 		Name: settings.Name, Clusters: settings.Endpoints(), Directory: settings.Directory, Authenticates: s.config.Authenticate,
+		StartOffline: settings.StartOffline, Confirmation: &sh.continuity,
 		Local: sh, Transport: sh.transport, Logger: s.log, Now: time.Now, CheckClock: s.checkClock,
 	})
 	return sh
@@ -31,6 +36,45 @@ func newSharding(s *Server) *sharding {
 func (s *sharding) run(ctx context.Context) {
 	defer s.transport.Close()
 	s.Run(ctx)
+}
+
+// watchContinuity notices when the cluster has been down (HF-31.16), until ctx is done.
+func (s *sharding) watchContinuity(ctx context.Context) {
+	for {
+		interval := time.Second
+		if s.AdmissionState().Sharding.Enabled() || len(s.Directory) > 0 {
+			interval = continuityInterval
+			s.continuity.Observe(s.server.members.Continuity())
+		}
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *sharding) AdmissionState() *locktable.AdmissionState { return s.server.guard.AdmissionState() }
+
+func (s *sharding) Term() uint64 { return s.server.node.Term() }
+
+func (s *sharding) Barrier(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	_, err := s.server.proposer.Submit(ctx, proposer.Batch{})
+	return err
+}
+
+func (s *sharding) Reverted(ctx context.Context, evidence string, tokenFloor uint64) error {
+	s.server.node.Rollback().Report(rollback.Evidence{Source: "directory cluster", Detail: evidence, Kind: rollback.Mitigated})
+	command := &locktable.BeginTerm{TokenFloor: tokenFloor, GracePeriod: s.server.config.GracePeriod.Milliseconds(), StartGrace: locktable.GraceAfterRevert}
+	var version uint32
+	s.View(func(t *locktable.Table) { version = t.SemanticsVersion() })
+	if version < command.MinVersion() {
+		return nil
+	}
+	_, err := s.Submit(ctx, command)
+	return err
 }
 
 func (s *sharding) View(read func(*locktable.Table)) { s.server.node.View(read) }
@@ -57,8 +101,5 @@ func (s *sharding) Leader(addr string) directoryv1connect.LeaderServiceClient {
 
 // clientProposer returns the proposer for the commands and read barriers of clients.
 func (s *Server) clientProposer() router.Proposer {
-	if s.config.Sharding.Name == "" {
-		return s.tracedProposer()
-	}
 	return s.sharding.Gate(s.tracedProposer())
 }

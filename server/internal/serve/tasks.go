@@ -28,6 +28,7 @@ func (s *Server) startTasks() {
 	s.tasks.Go(func() { s.services.WatchQuorum(s.background) })
 	s.tasks.Go(func() { s.watchClock(s.background) })
 	s.tasks.Go(func() { s.sharding.run(s.background) })
+	s.tasks.Go(func() { s.sharding.watchContinuity(s.background) })
 	s.tasks.Go(func() { s.guard.Run(s.background) })
 	if s.standby != nil {
 		s.tasks.Go(func() { s.standby.Run(s.background) })

@@ -56,7 +56,7 @@ func (b *testbed) createUser(namespace string) holdfast.Option {
 	return holdfast.WithAuthToken(token.GetSecret())
 }
 
-// HF-30.13, HF-31.12
+// HF-30.13, HF-31.12, HF-31.16
 func TestMembersServeWhileDirectoryIsDown(t *testing.T) {
 	t.Parallel()
 	b := newTestbed(t, devcluster.GroupConfig{
@@ -66,7 +66,7 @@ func TestMembersServeWhileDirectoryIsDown(t *testing.T) {
 	directory, home, other := b.clusters[0], b.clusters[1], b.clusters[2]
 	user := b.createUser("billing")
 	b.cli(other, "namespace", "create", "billing", "--cluster", "c2")
-	redirected := b.sdk("billing", directory.Endpoints(), user)
+	redirected := b.sdk("billing", directory.Endpoints(), user, holdfast.WithTTL(waitTimeout)) // outlasts the wait for the operator
 	held, err := redirected.Lock("ledger").Acquire(b.ctx())
 	b.must(err)
 	b.eventually(func(context.Context) error {
@@ -78,14 +78,22 @@ func TestMembersServeWhileDirectoryIsDown(t *testing.T) {
 
 	kill(directory)
 	token := b.cycle(redirected, held.Token())
-	b.leader(home).Kill()
-	token = b.cycle(redirected, token)
+	for _, n := range home.Nodes { // One of them is the leader, and none keeps its own confirmation.
+		n.Kill()
+		token = b.cycle(redirected, token)
+		b.restart(n)
+		b.leader(home)
+	}
 	b.clusters.Kill()
 	b.restart(b.clusters[1:].Nodes()...)
+	b.awaitRefusal(home, "billing", v1.ErrorReason_ERROR_REASON_NAMESPACE_UNAVAILABLE)
+	b.refused(home, "cluster doctor", "force-reconcile c2")
+	b.twice(home, home, "namespace force-reconcile c2 --yes")
 	token = b.cycle(redirected, token)
 	token = b.cycle(b.sdk("billing", other.Endpoints(), user), token)
 	b.must(held.Release(b.ctx()))
 	b.awaitRefusal(home, "unlisted", v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER)
+	b.cli(other, "namespace", "force-reconcile", "c3", "--yes")
 	if out, err := b.tryCLI(other, "cluster", "doctor"); err == nil || !strings.Contains(out, "sharding: the directory is out of contact") {
 		t.Errorf("doctor does not report the directory:\n%s", out)
 	}
@@ -187,6 +195,9 @@ func TestLostClustersAreForgotten(t *testing.T) {
 	useBoth()
 
 	// The member is started by mistake, and must not grant even its first request.
-	b.must(member.Nodes[0].Start())
+	directory.Nodes[0].Pause()
+	b.restart(member.Nodes...)
+	b.awaitRefusal(member, "billing", v1.ErrorReason_ERROR_REASON_NAMESPACE_UNAVAILABLE)
+	directory.Nodes[0].Resume()
 	b.awaitRefusal(member, "billing", v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER)
 }

@@ -176,21 +176,23 @@ func confirmForget(ctx context.Context, env *cmdutil.Env, name string, grace tim
 	}
 	return env.Confirm(ctx, "forget cluster "+name, append(consequences,
 		fmt.Sprintf("the directory cluster serves its namespaces after %s", grace),
-		"if a node of "+name+" is still running or starts again, two clusters can grant the same lock")...)
+		"if a node of "+name+" is still running or is made to start offline, two clusters can grant the same lock")...)
 }
 
 func newForceReconcileCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "force-reconcile CLUSTER", Short: "Make a recovered cluster serve without consulting the others", Args: cobra.ExactArgs(1),
+		Use: "force-reconcile CLUSTER", Short: "Make a recovered or restarted cluster serve without consulting the others", Args: cobra.ExactArgs(1),
 		Long: `After a restore, forced recovery or promotion, a sharded cluster grants nothing until it
-has confirmed with the other clusters which namespaces it owns. If they are unreachable,
-this command makes it trust its own state. --endpoints must be those of CLUSTER.
+has confirmed with the other clusters which namespaces it owns. So does a member cluster
+that has been down. If the others are unreachable, this command makes it trust its own
+state. --endpoints must be those of CLUSTER.
 
-If a namespace has left the cluster since the backup, two clusters can grant the same lock.`,
+If the cluster was declared lost, or a namespace has left it since its data was copied,
+two clusters can grant the same lock.`,
 		Example: `  holdfast namespace force-reconcile west --endpoints https://west.example.com:7480`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := env.Confirm(cmd.Context(), "make cluster "+args[0]+" serve the namespaces in its own state",
-				"if a namespace has left it since the backup, two clusters can grant the same lock")
+				"if it was declared lost, or a namespace has left it since its data was copied, two clusters can grant the same lock")
 			if err != nil {
 				return err
 			}

@@ -27,6 +27,14 @@ import (
 type Local interface {
 	// View calls read with the local lock table, which may be stale.
 	View(read func(*locktable.Table))
+	// AdmissionState returns a part of that table without locking it.
+	AdmissionState() *locktable.AdmissionState
+	// Term returns the current Raft term.
+	Term() uint64
+	// Barrier succeeds if this node is still the leader, so that its table has every earlier command.
+	Barrier(ctx context.Context) error
+	// Reverted starts a grace period with tokens above a floor, and reports the evidence to operators.
+	Reverted(ctx context.Context, evidence string, tokenFloor uint64) error
 	// IsLeader reports whether this node accepts commands.
 	IsLeader() bool
 	// Submit commits a command. After an error, the command may still be applied.
@@ -48,11 +56,13 @@ type Config struct {
 	Directory []string            // endpoints of the directory cluster; set only in a member
 
 	Authenticates bool // whether this node authenticates its clients
+	StartOffline  bool // a member confirms itself if the directory does not
 
-	Local     Local
-	Transport Transport
-	Logger    *slog.Logger
-	Now       func() time.Time
+	Local        Local
+	Confirmation Confirmation
+	Transport    Transport
+	Logger       *slog.Logger
+	Now          func() time.Time
 	// CheckClock returns the evidence that the date of Now is wrong, or nil.
 	CheckClock func() error
 }
@@ -67,17 +77,18 @@ type Node struct {
 
 	pageBytes int // of the tombstones in an export; tests lower it
 
-	startup    context.Context // done once Admit no longer waits for a membership check
-	endStartup context.CancelFunc
-	takenOver  atomic.Bool // the last membership check found namespaces to give up
+	checked atomic.Bool // a membership check has finished
+	resumed resumption  // only checkMembership uses it
 
 	// mu guards the fields below, which any failover may lose. It is never held during a call.
 	mu          sync.Mutex
-	changed     chan struct{}          // closed and replaced when this node changes the directory
-	polls       map[string]pollResult  // by cluster name
-	lossSeen    map[uint64]time.Time   // when this node first saw a loss, by its version
-	problem     string                 // error of the last call to supervise
-	aborts      map[string]abortDetail // by namespace
+	changed     chan struct{}                     // closed and replaced when this node changes the directory
+	polls       map[string]pollResult             // by cluster name
+	lossSeen    map[uint64]time.Time              // when this node first saw a loss, by its version
+	problem     string                            // error of the last call to supervise
+	aborts      map[string]abortDetail            // by namespace
+	progress    map[string]*dirv1.InspectResponse // the last report of each cluster that was not unconfirmed
+	refusal     string                            // why the last request for a confirmation failed
 	lastContact time.Time
 	lastSweep   time.Time
 	exportSeen  map[string]seenExport // by namespace
@@ -85,11 +96,10 @@ type Node struct {
 
 // New returns a Node. The caller must also call Run.
 func New(config Config) *Node {
-	startup, endStartup := context.WithCancel(context.Background())
 	return &Node{
-		Config: config, moves: newMoveCounter(), startup: startup, endStartup: endStartup, pageBytes: locktable.ExportPageBytes,
+		Config: config, moves: newMoveCounter(), pageBytes: locktable.ExportPageBytes,
 		changed: make(chan struct{}), polls: map[string]pollResult{}, lossSeen: map[uint64]time.Time{}, aborts: map[string]abortDetail{},
-		exportSeen: map[string]seenExport{},
+		exportSeen: map[string]seenExport{}, progress: map[string]*dirv1.InspectResponse{},
 	}
 }
 
@@ -103,10 +113,15 @@ func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) 
 	case *dirv1.IdentifyRequest:
 		return &dirv1.IdentifyResponse{}, n.identify(req)
 	case *dirv1.CheckMembershipRequest:
-		return n.listTakenOver(req)
+		return n.answerMember(ctx, req)
 	case *dirv1.InspectRequest:
 		return n.inspect(req)
 	case *dirv1.ApplyRequest:
+		if req.GetPlace() != nil || req.GetReconcile() != nil {
+			if err := n.admitChange(ctx); err != nil {
+				return nil, err
+			}
+		}
 		return n.apply(ctx, principal, req)
 	case *v1.GetDirectoryRequest:
 		return n.describe(), nil

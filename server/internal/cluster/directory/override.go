@@ -179,14 +179,18 @@ func (n *Node) forceReconcile(ctx context.Context, req *v1.ForceReconcileRequest
 	if req.GetCluster() != s.Name {
 		return invalidf("cluster", "the request reached cluster %s, not %s", s.Name, req.GetCluster())
 	}
-	if err := n.checkSettings(s); err != nil || s.Reconciled { // The backup may be that of another cluster.
+	if err := n.checkSettings(s); err != nil || s.Reconciled && !n.isUnconfirmed(s.Sharding) { // The backup may be that of another cluster.
 		return err
 	}
 	if p := n.findDeparted(ctx, s); p != nil {
 		return invalidf("cluster", "namespace %s has moved from %s to %s, so both would grant its locks; wait for the reconciliation, which 'holdfast namespace list' explains",
 			p.GetNamespace(), s.Name, p.GetHome())
 	}
-	return n.submit(ctx, &locktable.Reconcile{Guard: s.guard(), TokenFloor: s.dir.GetTokenFloor()})
+	if err := n.submit(ctx, &locktable.Reconcile{Guard: s.guard(), TokenFloor: s.dir.GetTokenFloor()}); err != nil {
+		return err
+	}
+	n.Confirmation.Confirm()
+	return nil
 }
 
 // findDeparted returns a namespace that this cluster would serve although another one that responds knows

@@ -60,6 +60,7 @@ func (n *Node) inspect(req *dirv1.InspectRequest) (report *dirv1.InspectResponse
 func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
 	report := &dirv1.InspectResponse{
 		Cluster: s.self, Directory: s.attachedTo(), Reconciled: s.Reconciled,
+		Index: t.Index(), Unconfirmed: n.isUnconfirmed(s.Sharding),
 		GraceMs: t.GraceRemaining(), TokenCounter: t.TokenCounter(), Authenticates: n.Authenticates,
 		Copy: &dirv1.Directory{SurveyedBy: s.dir.GetSurveyedBy(), Version: s.dir.GetVersion(), Clusters: s.dir.GetClusters()},
 	}

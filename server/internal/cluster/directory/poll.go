@@ -23,7 +23,9 @@ type pollResult struct {
 	tokens   []byte           // the last list that the reporting incarnation accepted
 }
 
-func (p pollResult) ready() bool { return p.err == nil && p.report.GetReconciled() }
+func (p pollResult) ready() bool {
+	return p.err == nil && p.report.GetReconciled() && !p.report.GetUnconfirmed()
+}
 
 // round compares one report of a cluster with the directory, and sends what differs.
 type round struct {
@@ -56,6 +58,11 @@ func (n *Node) poll(ctx context.Context, name string) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.polls[name] = r.pollResult
+	if r.report.GetUnconfirmed() {
+		r.wait = min(r.wait, retryInterval)
+	} else if r.report != nil {
+		n.progress[name] = r.report
+	}
 	if r.err != nil || len(r.failures) > 0 {
 		return retryInterval
 	}

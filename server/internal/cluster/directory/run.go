@@ -29,7 +29,7 @@ func (n *Node) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	if len(n.Directory) > 0 {
-		workers.Go(func() { n.watchMembership(ctx) })
+		workers.Go(func() { n.repeat(ctx, func() time.Duration { return n.checkMembership(ctx) }) })
 	}
 	started := map[string]bool{}
 	n.repeat(ctx, func() time.Duration {

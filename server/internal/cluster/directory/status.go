@@ -19,6 +19,10 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 	resp := &v1.GetDirectoryResponse{Cluster: s.Name, Directory: s.dir.GetName(), Reconciled: s.Reconciled}
 	n.mu.Lock()
 	resp.Error = cmp.Or(errorText(n.checkSettings(s)), n.problem)
+	if s.Reconciled && n.isUnconfirmed(s.Sharding) {
+		resp.Reconciled = false
+		resp.Error = cmp.Or(resp.GetError(), "it has been down, and the directory has not confirmed it: "+cmp.Or(n.refusal, "no response yet")+"; "+confirmationHint(s.Name))
+	}
 	if !s.IsDirectory && !n.lastContact.IsZero() {
 		resp.LastContact = durationpb.New(n.Now().Sub(n.lastContact))
 	}
@@ -104,14 +108,14 @@ func (n *Node) Collectors() []prometheus.Collector {
 	}
 	return []prometheus.Collector{
 		n.moves,
-		gauge("holdfast_sharding_unreconciled", "1 while this sharded cluster serves no namespace because it is not reconciled.", countUnreconciled),
+		gauge("holdfast_sharding_unreconciled", "1 while this sharded cluster serves no namespace because it is not reconciled or not confirmed.", n.countUnreconciled),
 		gauge("holdfast_sharding_unready_clusters", "Clusters that the directory's leader cannot synchronize.", n.countUnready),
 		gauge("holdfast_sharding_stalled_moves", "Unfinished moves that are decided or past their deadline.", n.countStalled),
 	}
 }
 
-func countUnreconciled(s state) int {
-	if s.Name != "" && !s.Reconciled {
+func (n *Node) countUnreconciled(s state) int {
+	if s.Name != "" && !s.Reconciled || n.isUnconfirmed(s.Sharding) && n.Local.IsLeader() {
 		return 1
 	}
 	return 0

@@ -78,7 +78,9 @@ type cluster struct {
 	node   *Node
 	down   bool // it commits nothing
 
-	clockErr error
+	clockErr    error
+	unconfirmed bool
+	reverts     []string // the evidence that it has acted on
 }
 
 type task struct {
@@ -160,7 +162,7 @@ func (w *world) newCluster(name string, table *locktable.Table) *cluster {
 // restart loses the leader's memory. The tasks of the old Node go on, like its messages in flight.
 func (c *cluster) restart() {
 	config := Config{
-		Name: c.name, Local: c, Transport: c.world, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return c.world.now },
+		Name: c.name, Local: c, Confirmation: c, Transport: c.world, Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return c.world.now },
 		CheckClock: func() error { return c.clockErr },
 	}
 	if c.name == hub {
@@ -233,7 +235,24 @@ func (c *cluster) apply(commands ...locktable.Command) (result locktable.Result)
 
 func (c *cluster) View(read func(*locktable.Table)) { read(c.table) }
 
-func (c *cluster) IsLeader() bool { return true }
+func (c *cluster) AdmissionState() *locktable.AdmissionState { return c.table.AdmissionState() }
+
+func (c *cluster) IsLeader() bool  { return true }
+func (c *cluster) Term() uint64    { return 1 }
+func (c *cluster) Confirmed() bool { return !c.unconfirmed }
+func (c *cluster) Confirm()        { c.unconfirmed = false }
+
+func (c *cluster) Barrier(context.Context) error {
+	if c.down {
+		return errLost
+	}
+	return nil
+}
+
+func (c *cluster) Reverted(_ context.Context, evidence string, _ uint64) error {
+	c.reverts = append(c.reverts, evidence)
+	return nil
+}
 
 func (c *cluster) Submit(_ context.Context, command locktable.Command) (result locktable.Result, err error) {
 	if !c.world.travel() || c.down {

@@ -70,6 +70,8 @@ type Config struct {
 
 // Report is the state of the node's other components.
 type Report struct {
+	MembershipConfirmed bool // HF-31.16
+
 	Health  *v1.MemberHealth
 	Backup  *v1.BackupStatus
 	Standby *v1.StandbyStatus // nil unless the node is a standby

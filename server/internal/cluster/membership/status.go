@@ -43,6 +43,7 @@ func (m *Manager) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse
 		LeaderAddress:       address,
 		TakingOver:          leader == m.node.ID() && !m.config.IsLeader(),
 		Backup:              report.Backup,
+		MembershipConfirmed: report.MembershipConfirmed,
 		Ready:               m.NotReadyReason() == "",
 		Shutdown:            peerv1.Shutdown(m.shutdown.Load()),
 		PeerAddress:         m.port.Addr(),

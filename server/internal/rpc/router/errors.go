@@ -18,6 +18,8 @@ var ErrNotSent = errors.New("no connection")
 func (r *Router) submitError(err error) *v1.Error {
 	var limited *proposer.RateLimitedError
 	switch {
+	case apierror.Detail(err) != nil: // from a wrapper of the proposer
+		return apierror.Detail(err)
 	case errors.Is(err, proposer.ErrOutcomeUnknown):
 		return OutcomeUnknownError(err)
 	case errors.Is(err, proposer.ErrNotLeader):

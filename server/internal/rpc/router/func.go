@@ -4,7 +4,6 @@ import (
 	"context"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // RouteFunc calls local if this node is the leader, and otherwise remote with the leader's peer address.
@@ -29,8 +28,8 @@ func (r *Router) RouteFunc(ctx context.Context, local func() *v1.Error, remote f
 
 // LocalError converts an error that is nil, wraps an API error, or comes from the proposer.
 func (r *Router) LocalError(err error) *v1.Error {
-	if detail := apierror.Detail(err); detail != nil || err == nil {
-		return detail
+	if err == nil {
+		return nil
 	}
 	return r.submitError(err)
 }

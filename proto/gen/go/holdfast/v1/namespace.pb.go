@@ -137,7 +137,7 @@ type GetDirectoryResponse struct {
 	// Name of the directory cluster, which is the home of every unlisted namespace. Empty in a member
 	// that the directory has not contacted yet.
 	Directory string `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
-	// False while the responding cluster is new or recovered, and serves no namespace.
+	// False while the responding cluster is new, recovered or unconfirmed (HF-31.16), and grants no locks.
 	Reconciled bool `protobuf:"varint,3,opt,name=reconciled,proto3" json:"reconciled,omitempty"`
 	// What prevents the responding cluster from reconciling or coordinating moves, if anything.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`

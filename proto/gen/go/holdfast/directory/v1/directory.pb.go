@@ -411,7 +411,9 @@ type CheckMembershipRequest struct {
 	// The directory that it follows. The call fails in another cluster or in an earlier epoch.
 	Directory *Incarnation `protobuf:"bytes,3,opt,name=directory,proto3" json:"directory,omitempty"`
 	// The namespaces that it serves, with their generations.
-	Serving       []*Placement `protobuf:"bytes,4,rep,name=serving,proto3" json:"serving,omitempty"`
+	Serving []*Placement `protobuf:"bytes,4,rep,name=serving,proto3" json:"serving,omitempty"`
+	// The member has been down, and grants nothing until it has the response, which therefore must be current.
+	Unconfirmed   bool `protobuf:"varint,5,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -474,11 +476,24 @@ func (x *CheckMembershipRequest) GetServing() []*Placement {
 	return nil
 }
 
-// CheckMembershipResponse is empty unless the caller has lost namespaces.
+func (x *CheckMembershipRequest) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
+}
+
+// CheckMembershipResponse is what the directory knows of the caller.
 type CheckMembershipResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The namespaces that the caller must stop serving, with their current generations and homes.
-	TakenOver     []*Placement `protobuf:"bytes,1,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty"`
+	TakenOver []*Placement `protobuf:"bytes,1,rep,name=taken_over,json=takenOver,proto3" json:"taken_over,omitempty"`
+	// Log index in the last report of the caller's incarnation that was not unconfirmed, or 0.
+	Index uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// Token counter in that report.
+	TokenCounter uint64 `protobuf:"varint,3,opt,name=token_counter,json=tokenCounter,proto3" json:"token_counter,omitempty"`
+	// A namespace whose record in the caller precedes a step of a move that the caller has taken, if any.
+	UndoneMove    string `protobuf:"bytes,4,opt,name=undone_move,json=undoneMove,proto3" json:"undone_move,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -518,6 +533,27 @@ func (x *CheckMembershipResponse) GetTakenOver() []*Placement {
 		return x.TakenOver
 	}
 	return nil
+}
+
+func (x *CheckMembershipResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *CheckMembershipResponse) GetTokenCounter() uint64 {
+	if x != nil {
+		return x.TokenCounter
+	}
+	return 0
+}
+
+func (x *CheckMembershipResponse) GetUndoneMove() string {
+	if x != nil {
+		return x.UndoneMove
+	}
+	return ""
 }
 
 // InspectRequest selects what to report.
@@ -805,8 +841,12 @@ type InspectResponse struct {
 	LastTombstone int64 `protobuf:"varint,11,opt,name=last_tombstone,json=lastTombstone,proto3" json:"last_tombstone,omitempty"`
 	// Longest remaining time of those tombstones, in milliseconds.
 	LongestTombstoneMs int64 `protobuf:"varint,12,opt,name=longest_tombstone_ms,json=longestTombstoneMs,proto3" json:"longest_tombstone_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The log index.
+	Index uint64 `protobuf:"varint,13,opt,name=index,proto3" json:"index,omitempty"`
+	// The member has been down, and has not had a response to CheckMembership since.
+	Unconfirmed   bool `protobuf:"varint,14,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
@@ -921,6 +961,20 @@ func (x *InspectResponse) GetLongestTombstoneMs() int64 {
 		return x.LongestTombstoneMs
 	}
 	return 0
+}
+
+func (x *InspectResponse) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetUnconfirmed() bool {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return false
 }
 
 // Placement is a cluster's own record of a namespace.
@@ -1990,15 +2044,20 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\"S\n" +
 	"\x0fIdentifyRequest\x12@\n" +
 	"\tdirectory\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\"\x12\n" +
-	"\x10IdentifyResponse\"\xe8\x01\n" +
+	"\x10IdentifyResponse\"\x8a\x02\n" +
 	"\x16CheckMembershipRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\acluster\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
 	"\tdirectory\x18\x03 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x12:\n" +
-	"\aserving\x18\x04 \x03(\v2 .holdfast.directory.v1.PlacementR\aserving\"Z\n" +
+	"\aserving\x18\x04 \x03(\v2 .holdfast.directory.v1.PlacementR\aserving\x12 \n" +
+	"\vunconfirmed\x18\x05 \x01(\bR\vunconfirmed\"\xb6\x01\n" +
 	"\x17CheckMembershipResponse\x12?\n" +
 	"\n" +
-	"taken_over\x18\x01 \x03(\v2 .holdfast.directory.v1.PlacementR\ttakenOver\"\xed\x02\n" +
+	"taken_over\x18\x01 \x03(\v2 .holdfast.directory.v1.PlacementR\ttakenOver\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12#\n" +
+	"\rtoken_counter\x18\x03 \x01(\x04R\ftokenCounter\x12\x1f\n" +
+	"\vundone_move\x18\x04 \x01(\tR\n" +
+	"undoneMove\"\xed\x02\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12:\n" +
 	"\x06pinned\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\x06pinned\x12\x1c\n" +
@@ -2014,7 +2073,7 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x06revoke\x18\x01 \x01(\bR\x06revoke\"H\n" +
 	"\aArrival\x12\x1a\n" +
 	"\bsettings\x18\x01 \x01(\fR\bsettings\x12!\n" +
-	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\"\xb6\x04\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\"\xee\x04\n" +
 	"\x0fInspectResponse\x12<\n" +
 	"\acluster\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
 	"\tdirectory\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x12\x1e\n" +
@@ -2032,7 +2091,9 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x04page\x18\n" +
 	" \x01(\fR\x04page\x12%\n" +
 	"\x0elast_tombstone\x18\v \x01(\x03R\rlastTombstone\x120\n" +
-	"\x14longest_tombstone_ms\x18\f \x01(\x03R\x12longestTombstoneMs\"\x80\x02\n" +
+	"\x14longest_tombstone_ms\x18\f \x01(\x03R\x12longestTombstoneMs\x12\x14\n" +
+	"\x05index\x18\r \x01(\x04R\x05index\x12 \n" +
+	"\vunconfirmed\x18\x0e \x01(\bR\vunconfirmed\"\x80\x02\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +

@@ -246,9 +246,11 @@ type DescribeResponse struct {
 	// Progress of the node's wait for a spare voter (HF-26.13).
 	Shutdown Shutdown `protobuf:"varint,51,opt,name=shutdown,proto3,enum=holdfast.peer.v1.Shutdown" json:"shutdown,omitempty"`
 	// The node's wall clock, as a Unix time in microseconds (HF-6.5).
-	ClockMicros   int64 `protobuf:"varint,60,opt,name=clock_micros,json=clockMicros,proto3" json:"clock_micros,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ClockMicros int64 `protobuf:"varint,60,opt,name=clock_micros,json=clockMicros,proto3" json:"clock_micros,omitempty"`
+	// True if the node's cluster is a member of a sharded group, and has not been down since it was confirmed (HF-31.16).
+	MembershipConfirmed bool `protobuf:"varint,61,opt,name=membership_confirmed,json=membershipConfirmed,proto3" json:"membership_confirmed,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
@@ -447,6 +449,13 @@ func (x *DescribeResponse) GetClockMicros() int64 {
 		return x.ClockMicros
 	}
 	return 0
+}
+
+func (x *DescribeResponse) GetMembershipConfirmed() bool {
+	if x != nil {
+		return x.MembershipConfirmed
+	}
+	return false
 }
 
 // Founder is an initial member: a voter in the first Raft configuration of a cluster.
@@ -3305,7 +3314,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\x9c\a\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xcf\a\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -3336,7 +3345,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06backup\x18( \x01(\v2\x19.holdfast.v1.BackupStatusR\x06backup\x12\x14\n" +
 	"\x05ready\x182 \x01(\bR\x05ready\x126\n" +
 	"\bshutdown\x183 \x01(\x0e2\x1a.holdfast.peer.v1.ShutdownR\bshutdown\x12!\n" +
-	"\fclock_micros\x18< \x01(\x03R\vclockMicros\"E\n" +
+	"\fclock_micros\x18< \x01(\x03R\vclockMicros\x121\n" +
+	"\x14membership_confirmed\x18= \x01(\bR\x13membershipConfirmed\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"[\n" +

@@ -63,8 +63,8 @@ type NamespaceServiceClient interface {
 	// ForgetCluster gives the namespaces of a permanently lost cluster to the directory cluster. If the
 	// lost cluster is in fact running, two clusters can grant the same lock.
 	ForgetCluster(context.Context, *v1.ForgetClusterRequest) (*v1.ForgetClusterResponse, error)
-	// ForceReconcile makes a recovered cluster serve the namespaces in its own state without consulting
-	// other clusters. If one has moved since the backup, two clusters can grant the same lock.
+	// ForceReconcile makes a recovered or unconfirmed cluster serve the namespaces in its own state without
+	// consulting other clusters. If one has moved since the backup, two clusters can grant the same lock.
 	ForceReconcile(context.Context, *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error)
 }
 
@@ -179,8 +179,8 @@ type NamespaceServiceHandler interface {
 	// ForgetCluster gives the namespaces of a permanently lost cluster to the directory cluster. If the
 	// lost cluster is in fact running, two clusters can grant the same lock.
 	ForgetCluster(context.Context, *v1.ForgetClusterRequest) (*v1.ForgetClusterResponse, error)
-	// ForceReconcile makes a recovered cluster serve the namespaces in its own state without consulting
-	// other clusters. If one has moved since the backup, two clusters can grant the same lock.
+	// ForceReconcile makes a recovered or unconfirmed cluster serve the namespaces in its own state without
+	// consulting other clusters. If one has moved since the backup, two clusters can grant the same lock.
 	ForceReconcile(context.Context, *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error)
 }
 

@@ -51,7 +51,7 @@ export type GetDirectoryResponse = Message<"holdfast.v1.GetDirectoryResponse"> &
   directory: string;
 
   /**
-   * False while the responding cluster is new or recovered, and serves no namespace.
+   * False while the responding cluster is new, recovered or unconfirmed (HF-31.16), and grants no locks.
    *
    * @generated from field: bool reconciled = 3;
    */
@@ -595,8 +595,8 @@ export const NamespaceService: GenService<{
     output: typeof ForgetClusterResponseSchema;
   },
   /**
-   * ForceReconcile makes a recovered cluster serve the namespaces in its own state without consulting
-   * other clusters. If one has moved since the backup, two clusters can grant the same lock.
+   * ForceReconcile makes a recovered or unconfirmed cluster serve the namespaces in its own state without
+   * consulting other clusters. If one has moved since the backup, two clusters can grant the same lock.
    *
    * @generated from rpc holdfast.v1.NamespaceService.ForceReconcile
    */

@@ -57,7 +57,7 @@ type DirectoryServiceClient interface {
 	// Identify succeeds if the responding cluster is the given incarnation of a directory. Any
 	// authenticated caller may use it.
 	Identify(context.Context, *v1.IdentifyRequest) (*v1.IdentifyResponse, error)
-	// CheckMembership tells a cluster that was declared lost which of its namespaces have been taken over.
+	// CheckMembership tells a member which of its namespaces are elsewhere, and how far it is known to have got.
 	// Any authenticated caller may use it.
 	CheckMembership(context.Context, *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error)
 	// Inspect reports a cluster's state. It requires the `admin` action.
@@ -154,7 +154,7 @@ type DirectoryServiceHandler interface {
 	// Identify succeeds if the responding cluster is the given incarnation of a directory. Any
 	// authenticated caller may use it.
 	Identify(context.Context, *v1.IdentifyRequest) (*v1.IdentifyResponse, error)
-	// CheckMembership tells a cluster that was declared lost which of its namespaces have been taken over.
+	// CheckMembership tells a member which of its namespaces are elsewhere, and how far it is known to have got.
 	// Any authenticated caller may use it.
 	CheckMembership(context.Context, *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error)
 	// Inspect reports a cluster's state. It requires the `admin` action.

@@ -1,0 +1,53 @@
+package sharding
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+)
+
+// HF-31.16: the holder never contacts the member again, so only the directory can reveal the revert.
+func TestRevertedMemberProtectsForgottenHolder(t *testing.T) {
+	t.Parallel()
+	b := newTestbed(t, devcluster.GroupConfig{Clusters: 2, Config: devcluster.Config{Nodes: 1, ServerArgs: []string{"--grace-period=8s"}}}).start()
+	directory, member := b.clusters[0], b.clusters[1]
+	node, copied := member.Nodes[0], filepath.Join(b.dir, "copy")
+	locks := holdfastv1connect.NewLockServiceClient(member.AdminClient(), node.ClientURL)
+	acquire := func(ctx context.Context) (*v1.AcquireResponse, error) {
+		return locks.Acquire(ctx, &v1.AcquireRequest{Namespace: "billing", Name: "job"})
+	}
+	b.cli(directory, "namespace", "create", "billing", "--cluster", "c2")
+	node.Stop(b.ctx())
+	b.must(os.CopyFS(copied, os.DirFS(node.Dir)))
+	b.restart(node)
+	b.eventually(func(ctx context.Context) error {
+		res, err := acquire(ctx)
+		if res.GetGrant() == nil {
+			return errors.Join(err, errors.New("no grant"))
+		}
+		return nil
+	})
+	b.cli(directory, "namespace", "create", "other", "--cluster", "c2") // which polls the member
+
+	node.Kill()
+	b.must(os.RemoveAll(node.Dir))
+	b.must(os.Rename(copied, node.Dir))
+	b.restart(node)
+	b.eventually(func(ctx context.Context) error {
+		res, err := acquire(ctx)
+		if res.GetGrant() != nil {
+			b.Fatalf("granted the lock again: %v", res)
+		}
+		return err
+	})
+	if log, err := os.ReadFile(node.LogFile); !bytes.Contains(log, []byte("the directory has seen this cluster at index")) {
+		t.Errorf("the log does not report the revert: %v\n%s", err, log)
+	}
+}
