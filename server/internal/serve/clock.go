@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -28,7 +29,7 @@ func (s *Server) watchClock(ctx context.Context) {
 
 // checkClock returns the evidence, if any, that this node's clock is wrong (HF-14.10).
 func (s *Server) checkClock() error {
-	return s.clock.Read().Err()
+	return cmp.Or(s.clock.Read().Err(), s.members.CheckClock())
 }
 
 // checkTokenDate is checkClock for the creation of an API token, which deletes those that have long expired by its date.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/term"
+	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 // maxPollAge is how long a response shows that a member is up. It spans a poll that waits for a dead member.
@@ -25,6 +26,17 @@ func (p peer) clockOffset() *time.Duration {
 		return nil
 	}
 	return new(time.Until(p.clock()))
+}
+
+// CheckClock fails if this node's clock is far from those of most other voters that respond (HF-14.10).
+func (m *Manager) CheckClock() error {
+	var offsets []time.Duration
+	for _, member := range m.node.Members() {
+		if known, _ := m.peers.get(member.ID); member.Voter && known.clockOffset() != nil {
+			offsets = append(offsets, *known.clockOffset())
+		}
+	}
+	return wallclock.CheckOffsets(offsets)
 }
 
 // Survey implements term.Config.Survey.
