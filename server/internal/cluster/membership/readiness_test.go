@@ -13,18 +13,21 @@ func TestFollowerReadiness(t *testing.T) {
 	response := func(index uint64, takingOver bool) *peerv1.DescribeResponse {
 		return &peerv1.DescribeResponse{AppliedIndex: index, TakingOver: takingOver}
 	}
+	up := func(index uint64, takingOver bool) peer {
+		return peer{DescribeResponse: response(index, takingOver), reachable: true}
+	}
 	for name, test := range map[string]struct {
 		leader peer
 		maxLag int64
 		reason string
 	}{
-		"caught up":      {peer{response(applied, false), true}, 0, ""},
-		"lag at startup": {peer{response(applied+1, false), true}, 0, "applied index is 1 behind the leader"},
-		"lag at limit":   {peer{response(applied+maxReadyLag, false), true}, maxReadyLag, ""},
-		"lag over limit": {peer{response(applied+maxReadyLag+1, false), true}, maxReadyLag, "applied index is 1025 behind the leader"},
-		"new leader":     {peer{response(100, true), true}, 0, "leader is applying entries from earlier terms"},
+		"caught up":      {up(applied, false), 0, ""},
+		"lag at startup": {up(applied+1, false), 0, "applied index is 1 behind the leader"},
+		"lag at limit":   {up(applied+maxReadyLag, false), maxReadyLag, ""},
+		"lag over limit": {up(applied+maxReadyLag+1, false), maxReadyLag, "applied index is 1025 behind the leader"},
+		"new leader":     {up(100, true), 0, "leader is applying entries from earlier terms"},
 		"never polled":   {peer{}, 0, "leader is not responding"},
-		"poll failed":    {peer{response(applied, false), false}, 0, "leader is not responding"},
+		"poll failed":    {peer{DescribeResponse: response(applied, false)}, 0, "leader is not responding"},
 	} {
 		if reason := test.leader.notReadyReason(applied, test.maxLag); reason != test.reason {
 			t.Errorf("%s: %q, want %q", name, reason, test.reason)
