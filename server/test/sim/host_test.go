@@ -45,6 +45,8 @@ type host struct {
 	exitAllowed int           // number of active faults that allow the process to exit
 	stopped     chan struct{} // closed when the previous process has shut down
 	logs        []*os.File    // files opened by logger
+
+	faked atomic.Bool // a fakeCandidate plays the host, like a version without exchanges
 }
 
 // process is a running Raft node and its proposer.

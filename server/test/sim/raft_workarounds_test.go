@@ -394,6 +394,7 @@ func newFakeCandidate(t *testing.T, h *host) *fakeCandidate {
 	trans := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streamLayer{newStreams(h)}, MaxPool: 1, Timeout: time.Second, MaxRPCsInFlight: 1})
 	t.Cleanup(func() { _ = trans.Close() })
+	h.faked.Store(true)
 	return &fakeCandidate{h, trans}
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -163,6 +164,9 @@ func (s *streams) Answer(gone func(node string) bool) {
 }
 
 func (s *streams) Exchange(node, addr string, request []byte, timeout time.Duration) (response []byte, err error) {
+	if s.host.sim.hostAt(addr).faked.Load() {
+		return nil, errors.ErrUnsupported
+	}
 	err = s.withTimeout(timeout, addr, func(stop <-chan struct{}) error {
 		h, port, err := s.reach(node, addr, stop)
 		if err != nil {

@@ -274,6 +274,30 @@ func TestReplayDetectsCorruption(t *testing.T) {
 	}
 }
 
+// HF-10.11: the last block cannot prevent a start, because a power cut can tear it.
+func TestReplayReportsDamageToTheLastBlock(t *testing.T) {
+	dir := t.TempDir()
+	s := mustOpenSmall(t, dir, ignoreReport)
+	if err := s.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("entry")}); err != nil {
+		t.Fatal(err)
+	}
+	path, good := filepath.Join(dir, datadir.WALFile), readImage(t, dir).wal
+	size := blockHeaderSize + len(appendLogs(nil, []*raft.Log{{Data: []byte("entry")}}))
+	for bit := -1; bit < 8*size; bit++ {
+		image := bytes.Clone(good)
+		if bit >= 0 {
+			image[PageSize+bit/8] ^= 1 << (bit % 8)
+		}
+		replayed := &WAL{Store: s.Store} // the database is still empty
+		if err := errors.Join(os.WriteFile(path, image, 0o600), replayed.replay(path, smallSegment)); err != nil || replayed.Damaged() != (bit >= 0) {
+			t.Fatalf("bit %d: damaged: %t, error: %v", bit, replayed.Damaged(), err)
+		}
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func mustOpenSmall(t *testing.T, dir string, report func(error) error) *WAL {
 	t.Helper()
 	s, err := openSmall(dir, report)
