@@ -1016,6 +1016,27 @@ components:
       additionalProperties: false
       description: Claim is a lock name and the mode in which it is requested or held.
       required: [name]
+    holdfast.v1.ClearRollbackRequest:
+      type: object
+      title: ClearRollbackRequest
+      additionalProperties: false
+      description: ClearRollbackRequest has no parameters.
+    holdfast.v1.ClearRollbackResponse:
+      type: object
+      properties:
+        cleared:
+          type: integer
+          title: cleared
+          description: Number of findings that were cleared, over all members.
+        failedNodeIds:
+          type: array
+          items:
+            type: string
+          title: failed_node_ids
+          description: IDs of the members that did not confirm, and may keep their findings.
+      title: ClearRollbackResponse
+      additionalProperties: false
+      description: ClearRollbackResponse describes what was cleared.
     holdfast.v1.ClearTombstoneRequest:
       type: object
       properties:
@@ -4026,6 +4047,12 @@ components:
           description: |-
             True if the node has told clients to wait for over a quarter of the last 15 seconds (HF-10.10). The leader also does
              so on behalf of the nodes that forward to it.
+        rollbacks:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.RollbackFinding'
+          title: rollbacks
+          description: Rollbacks that the node has found and no operator has cleared, oldest first (HF-10.13).
       title: MemberHealth
       additionalProperties: false
       description: MemberHealth is a node's report on its own condition.
@@ -5141,6 +5168,24 @@ components:
       title: Role
       additionalProperties: false
       description: Role grants actions to principals and groups.
+    holdfast.v1.RollbackFinding:
+      type: object
+      properties:
+        time:
+          title: time
+          description: When the node found the evidence, by its own clock.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        source:
+          type: string
+          title: source
+          description: Where the evidence came from, such as `peer`, `log` or `backup store`.
+        detail:
+          type: string
+          title: detail
+          description: Description for an operator.
+      title: RollbackFinding
+      additionalProperties: false
+      description: RollbackFinding is evidence that a node or its cluster went back to older data.
     holdfast.v1.RotateEncryptionKeysRequest:
       type: object
       title: RotateEncryptionKeysRequest
@@ -6913,6 +6958,44 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.AwaitLeaderResponse'
+  /holdfast.v1.ClusterService/ClearRollback:
+    post:
+      tags:
+        - ClusterService
+      summary: ClearRollback
+      description: |-
+        ClearRollback makes all members stop reporting the rollbacks that they have found so far (HF-10.13). It
+         requires the `operate` action.
+      operationId: ClusterService_ClearRollback
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ClearRollbackRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ClearRollbackResponse'
   /holdfast.v1.ClusterService/Diagnose:
     post:
       tags:

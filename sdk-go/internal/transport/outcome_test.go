@@ -10,7 +10,7 @@ import (
 
 // HF-11.7: a new RPC must be listed here, or be named like a read.
 func TestEveryRPCIsClassified(t *testing.T) {
-	changesState := []string{"AbortMove", "Acquire", "AddMember", "Cancel", "ClearTombstone", "CloseSession", "Convert", "CreateToken",
+	changesState := []string{"AbortMove", "Acquire", "AddMember", "Cancel", "ClearRollback", "ClearTombstone", "CloseSession", "Convert", "CreateToken",
 		"EndGracePeriod", "Execute", "ForceReconcile", "ForgetCluster", "Freeze", "MoveNamespace", "OpenSession", "PromoteMember",
 		"PromoteStandby", "Release", "RemoveMember", "Renew", "RenewSession", "RequestRelease", "RevokeGrant", "RevokeSession", "RevokeToken",
 		"RotateEncryptionKeys", "SetPolicy", "Thaw", "TransferLeadership"}

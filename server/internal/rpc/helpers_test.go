@@ -53,6 +53,7 @@ func testConfig(node testNode) Config {
 		Cluster:  func() (string, uint32) { return "c", 1 },
 		Ready:    func() bool { return true },
 
+		Members:     fakeMembers{},
 		Doctor:      fakeDoctor{},
 		Encryption:  fakeEncryption{},
 		WriteBackup: func(context.Context, io.Writer, func(float64)) error { return nil },
@@ -232,4 +233,11 @@ type fakeDoctor struct{ Doctor }
 
 func (fakeDoctor) Diagnose(context.Context, bool) (*v1.DiagnoseResponse, error) {
 	return &v1.DiagnoseResponse{}, nil
+}
+
+// fakeMembers has no rollback findings.
+type fakeMembers struct{ Members }
+
+func (fakeMembers) ClearRollback(context.Context) *v1.ClearRollbackResponse {
+	return &v1.ClearRollbackResponse{}
 }

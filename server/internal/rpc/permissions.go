@@ -82,6 +82,7 @@ var permissions = map[string]permission{
 	api.ClusterServicePromoteMemberProcedure:      {action: policy.Operate},
 	api.ClusterServicePromoteStandbyProcedure:     {action: policy.Admin},
 	api.ClusterServiceEndGracePeriodProcedure:     {action: policy.Admin},
+	api.ClusterServiceClearRollbackProcedure:      {action: policy.Operate},
 	api.ClusterServiceRemoveMemberProcedure:       {action: policy.Operate},
 	api.ClusterServiceTransferLeadershipProcedure: {action: policy.Operate},
 

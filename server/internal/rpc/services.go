@@ -43,6 +43,9 @@ type Members interface {
 	Describe(*peerv1.DescribeRequest) *peerv1.DescribeResponse
 	// ExchangeHashes takes another member's recent state hashes and returns this node's, oldest first.
 	ExchangeHashes([]*peerv1.Checkpoint) []*peerv1.Checkpoint
+	// ClearRollback clears the rollback findings of all members, and ClearOwnRollback those of this node.
+	ClearRollback(ctx context.Context) *v1.ClearRollbackResponse
+	ClearOwnRollback() (cleared uint32, err error)
 }
 
 // Observer receives metrics. It must be safe for concurrent use.

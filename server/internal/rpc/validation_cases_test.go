@@ -454,9 +454,10 @@ var validationCases = map[string]methodCases{
 	"AuthService/RevokeToken": {
 		valid: []string{`{"id":"0123456789abcdef"}`}, bad: []badRequest{{`{}`, invalidArgument, "id", "16 hexadecimal digits"}},
 	},
-	"ClusterService/AwaitLeader": {valid: []string{`{"afterTerm":"3"}`}},
-	"ClusterService/Diagnose":    {valid: []string{`{}`}},
-	"ClusterService/GetStatus":   {valid: []string{`{}`}},
+	"ClusterService/AwaitLeader":   {valid: []string{`{"afterTerm":"3"}`}},
+	"ClusterService/ClearRollback": {valid: []string{`{}`}},
+	"ClusterService/Diagnose":      {valid: []string{`{}`}},
+	"ClusterService/GetStatus":     {valid: []string{`{}`}},
 	"ClusterService/AddMember": {
 		valid: []string{`{"nodeId":"n2","peerAddress":"10.0.0.2:7481"}`},
 		bad: []badRequest{

@@ -66,6 +66,7 @@ var mishaps = []mishap{
 		"critical quorum: the cluster cannot commit", "warning lag: standby n3 is up to", "unknown backups: no leader",
 		"unknown sharding: cannot read the directory", "unknown tokens: the state of n0", "unknown quotas: the state of n0",
 	}},
+	{name: "a voter is reverted", cause: revertFollower, want: []string{"critical rollback: n1 found a rollback"}},
 	{name: "the node with --bootstrap is recovered", cause: func(w *ward) {
 		for _, n := range w.nodes {
 			n.server.Kill()

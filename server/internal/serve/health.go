@@ -28,6 +28,9 @@ func (s *Server) health() *v1.MemberHealth {
 		DiskWriteLatency: durationpb.New(s.node.WriteLatency()),
 		Insecure:         s.config.runsInsecure(),
 	}
+	for _, f := range s.node.Rollback().Findings() {
+		h.Rollbacks = append(h.Rollbacks, &v1.RollbackFinding{Time: timestamppb.New(f.Time), Source: f.Source, Detail: f.Detail})
+	}
 	s.doctor.AddUsage(h)
 	if s.clientTLS == nil {
 		return h

@@ -18,6 +18,7 @@ const GRACE_TITLES: Record<GraceCause, string> = {
 };
 
 const isOverloaded = (status: GetStatusResponse) => status.members.some((member) => member.health?.overloaded);
+const hasRollback = (status: GetStatusResponse) => status.members.some((member) => member.health?.rollbacks.length);
 
 export function clusterHealth(status: GetStatusResponse): { tone: Tone; value: string } {
   if (!status.healthy) return { tone: "danger", value: "No quorum" };
@@ -87,6 +88,11 @@ export function HealthBanner() {
         <Notice tone="warning" title="The cluster is overloaded">
           It delays or refuses new sessions, acquires and reads, but not renewals or releases.{" "}
           <Link to={links.page("/doctor")}>See which principals cause the load</Link>.
+        </Notice>
+      )}
+      {status && hasRollback(status) && (
+        <Notice tone="danger" title="Data was reverted to an older copy">
+          <Link to={links.page("/doctor")}>See the evidence</Link>. This is shown until an operator clears it.
         </Notice>
       )}
       {status?.insecure && (

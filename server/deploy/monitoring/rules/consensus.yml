@@ -32,6 +32,13 @@ groups:
           summary: 'Replicas disagree about the lock table.'
           runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfaststatediverged
 
+      - alert: HoldfastRollbackDetected
+        expr: holdfast_rollback_findings > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.instance }} has found that data was reverted to an older copy.'
+          runbook_url: https://github.com/holdfast-dev/holdfast/blob/main/docs/guides/runbooks.md#holdfastrollbackdetected
+
       - alert: HoldfastNodeDown
         expr: up{job="holdfast"} == 0
         for: 2m

@@ -36,6 +36,16 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: '{cluster="failing"}', value: 1}]
 
+  - name: HoldfastRollbackDetected
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_rollback_findings{cluster="failing", instance="n1"}', values: 1 1 1}
+      - {series: 'holdfast_rollback_findings{cluster="healthy", instance="n1"}', values: 1 0 0}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="HoldfastRollbackDetected", alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{cluster="failing"}', value: 1}]
+
   - name: HoldfastNodeDown
     interval: 1m
     input_series:

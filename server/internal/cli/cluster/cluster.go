@@ -43,6 +43,7 @@ func newClusterCommand(env *cmdutil.Env) *cobra.Command {
 			return env.PrintResult(res, "leadership transferred to %s", res.GetLeaderId())
 		},
 	})
+	cmd.AddCommand(newClearRollbackCommand(env))
 	return cmd
 }
 
@@ -98,6 +99,7 @@ func printStatus(env *cmdutil.Env, res *holdfastv1.GetStatusResponse) error {
 	if res.GetMemoryFull() {
 		fmt.Fprintln(w, "memory is full: new sessions and locks are rejected until locks are released or revoked")
 	}
+	printRollbacks(w, res)
 	printStandbys(env, res)
 	fmt.Fprintf(w, "reported by %s (holdfast %s, up %s)\n\n", res.GetNodeId(), res.GetServerVersion(),
 		output.Duration(res.GetUptime()))

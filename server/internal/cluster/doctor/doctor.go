@@ -75,6 +75,7 @@ var checks = []struct {
 	{"tokens", (*exam).tokens},
 	{"encryption", (*exam).encryption},
 	{"restart", (*exam).restart},
+	{"rollback", (*exam).rollback},
 	{"backups", (*exam).backups},
 	{"recovery", (*exam).recovery},
 	{"sharding", (*exam).shardingIfRead},

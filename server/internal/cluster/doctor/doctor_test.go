@@ -67,7 +67,7 @@ func factsOf(s *status, directory *v1.GetDirectoryResponse) Facts {
 
 func TestHealthyClusterPasses(t *testing.T) {
 	got := Examine(factsOf(healthyStatus(), nil))
-	if want := "quorum members peers zones lag versions clocks disks memory load forecasts security restart backups"; len(got.Findings) > 0 || strings.Join(got.Passed, " ") != want {
+	if want := "quorum members peers zones lag versions clocks disks memory load forecasts security restart rollback backups"; len(got.Findings) > 0 || strings.Join(got.Passed, " ") != want {
 		t.Errorf("got %+v, want no findings and passed checks %s", got, want)
 	}
 }

@@ -110,6 +110,17 @@ func (e *exam) restart() bool {
 	return true
 }
 
+func (e *exam) rollback() bool {
+	const remedy = "find out what reverted the data (docs/guides/runbooks.md#holdfastrollbackdetected), and then run `holdfast cluster clear-rollback`"
+	for _, m := range e.responding() {
+		for _, f := range m.GetHealth().GetRollbacks() {
+			e.report(Critical, remedy, "%s found a rollback at %s (%s): %s",
+				m.GetNodeId(), f.GetTime().AsTime().Format(time.RFC3339), f.GetSource(), f.GetDetail())
+		}
+	}
+	return true
+}
+
 func (e *exam) expiry(subject string, at *timestamppb.Timestamp, minValidity time.Duration, remedy string) {
 	left := at.AsTime().Sub(e.now)
 	if at == nil || left >= minValidity {

@@ -92,7 +92,11 @@ func (n *Node) WriteLatency() time.Duration {
 // Collectors returns the node's Prometheus metrics, for the caller to register.
 func (n *Node) Collectors() []prometheus.Collector {
 	m := n.metrics
-	return []prometheus.Collector{m.leaderChanges, m.snapshotFailures, m.hashMismatches, m.elections, m.diskWrites, m.snapshots}
+	findings := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "holdfast_rollback_findings",
+		Help: "Number of rollbacks that this node has found and no operator has cleared.",
+	}, func() float64 { return float64(len(n.guard.Findings())) })
+	return []prometheus.Collector{findings, m.leaderChanges, m.snapshotFailures, m.hashMismatches, m.elections, m.diskWrites, m.snapshots}
 }
 
 // LogIndexes returns the last index that this node knows to be committed, and the last in its log.

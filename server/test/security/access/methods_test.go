@@ -78,6 +78,7 @@ var methodCases = map[string]methodCase{
 
 	"ClusterService/GetStatus":          {allowed: anyone},
 	"ClusterService/Diagnose":           {allowed: "monitor operate"},
+	"ClusterService/ClearRollback":      {allowed: "operate"},
 	"ClusterService/AwaitLeader":        {allowed: anyone},
 	"ClusterService/AddMember":          {allowed: "operate", request: `{"nodeId":"$third","peerAddress":"$address"}`},
 	"ClusterService/PromoteMember":      {allowed: "operate", request: `{"nodeId":"$third"}`},

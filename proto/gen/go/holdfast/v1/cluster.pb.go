@@ -1160,7 +1160,9 @@ type MemberHealth struct {
 	Insecure bool `protobuf:"varint,9,opt,name=insecure,proto3" json:"insecure,omitempty"`
 	// True if the node has told clients to wait for over a quarter of the last 15 seconds (HF-10.10). The leader also does
 	// so on behalf of the nodes that forward to it.
-	Overloaded    bool `protobuf:"varint,10,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	Overloaded bool `protobuf:"varint,10,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// Rollbacks that the node has found and no operator has cleared, oldest first (HF-10.13).
+	Rollbacks     []*RollbackFinding `protobuf:"bytes,40,rep,name=rollbacks,proto3" json:"rollbacks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1265,6 +1267,169 @@ func (x *MemberHealth) GetOverloaded() bool {
 	return false
 }
 
+func (x *MemberHealth) GetRollbacks() []*RollbackFinding {
+	if x != nil {
+		return x.Rollbacks
+	}
+	return nil
+}
+
+// RollbackFinding is evidence that a node or its cluster went back to older data.
+type RollbackFinding struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the node found the evidence, by its own clock.
+	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	// Where the evidence came from, such as `peer`, `log` or `backup store`.
+	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	// Description for an operator.
+	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollbackFinding) Reset() {
+	*x = RollbackFinding{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollbackFinding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollbackFinding) ProtoMessage() {}
+
+func (x *RollbackFinding) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollbackFinding.ProtoReflect.Descriptor instead.
+func (*RollbackFinding) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *RollbackFinding) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *RollbackFinding) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *RollbackFinding) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+// ClearRollbackRequest has no parameters.
+type ClearRollbackRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClearRollbackRequest) Reset() {
+	*x = ClearRollbackRequest{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClearRollbackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClearRollbackRequest) ProtoMessage() {}
+
+func (x *ClearRollbackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClearRollbackRequest.ProtoReflect.Descriptor instead.
+func (*ClearRollbackRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{13}
+}
+
+// ClearRollbackResponse describes what was cleared.
+type ClearRollbackResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of findings that were cleared, over all members.
+	Cleared uint32 `protobuf:"varint,1,opt,name=cleared,proto3" json:"cleared,omitempty"`
+	// IDs of the members that did not confirm, and may keep their findings.
+	FailedNodeIds []string `protobuf:"bytes,2,rep,name=failed_node_ids,json=failedNodeIds,proto3" json:"failed_node_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClearRollbackResponse) Reset() {
+	*x = ClearRollbackResponse{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClearRollbackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClearRollbackResponse) ProtoMessage() {}
+
+func (x *ClearRollbackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClearRollbackResponse.ProtoReflect.Descriptor instead.
+func (*ClearRollbackResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ClearRollbackResponse) GetCleared() uint32 {
+	if x != nil {
+		return x.Cleared
+	}
+	return 0
+}
+
+func (x *ClearRollbackResponse) GetFailedNodeIds() []string {
+	if x != nil {
+		return x.FailedNodeIds
+	}
+	return nil
+}
+
 // AddMemberRequest identifies a running node that is waiting to join the cluster.
 type AddMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1278,7 +1443,7 @@ type AddMemberRequest struct {
 
 func (x *AddMemberRequest) Reset() {
 	*x = AddMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1455,7 @@ func (x *AddMemberRequest) String() string {
 func (*AddMemberRequest) ProtoMessage() {}
 
 func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[12]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1468,7 @@ func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberRequest.ProtoReflect.Descriptor instead.
 func (*AddMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddMemberRequest) GetNodeId() string {
@@ -1331,7 +1496,7 @@ type AddMemberResponse struct {
 
 func (x *AddMemberResponse) Reset() {
 	*x = AddMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1508,7 @@ func (x *AddMemberResponse) String() string {
 func (*AddMemberResponse) ProtoMessage() {}
 
 func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[13]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1521,7 @@ func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberResponse.ProtoReflect.Descriptor instead.
 func (*AddMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddMemberResponse) GetCluster() *ClusterRef {
@@ -1377,7 +1542,7 @@ type PromoteMemberRequest struct {
 
 func (x *PromoteMemberRequest) Reset() {
 	*x = PromoteMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1389,7 +1554,7 @@ func (x *PromoteMemberRequest) String() string {
 func (*PromoteMemberRequest) ProtoMessage() {}
 
 func (x *PromoteMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[14]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1402,7 +1567,7 @@ func (x *PromoteMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMemberRequest.ProtoReflect.Descriptor instead.
 func (*PromoteMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PromoteMemberRequest) GetNodeId() string {
@@ -1421,7 +1586,7 @@ type PromoteMemberResponse struct {
 
 func (x *PromoteMemberResponse) Reset() {
 	*x = PromoteMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1433,7 +1598,7 @@ func (x *PromoteMemberResponse) String() string {
 func (*PromoteMemberResponse) ProtoMessage() {}
 
 func (x *PromoteMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[15]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1446,7 +1611,7 @@ func (x *PromoteMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteMemberResponse.ProtoReflect.Descriptor instead.
 func (*PromoteMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 // RemoveMemberRequest identifies the member to remove.
@@ -1460,7 +1625,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1472,7 +1637,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[16]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1485,7 +1650,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveMemberRequest) GetNodeId() string {
@@ -1504,7 +1669,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1681,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[17]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1694,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 // TransferLeadershipRequest selects the next leader.
@@ -1543,7 +1708,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1720,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[18]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1733,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TransferLeadershipRequest) GetNodeId() string {
@@ -1589,7 +1754,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1766,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[19]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1779,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -1640,7 +1805,7 @@ type StandbyStatus struct {
 
 func (x *StandbyStatus) Reset() {
 	*x = StandbyStatus{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1817,7 @@ func (x *StandbyStatus) String() string {
 func (*StandbyStatus) ProtoMessage() {}
 
 func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[20]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1830,7 @@ func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyStatus.ProtoReflect.Descriptor instead.
 func (*StandbyStatus) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StandbyStatus) GetLag() *durationpb.Duration {
@@ -1708,7 +1873,7 @@ type PromoteStandbyRequest struct {
 
 func (x *PromoteStandbyRequest) Reset() {
 	*x = PromoteStandbyRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1885,7 @@ func (x *PromoteStandbyRequest) String() string {
 func (*PromoteStandbyRequest) ProtoMessage() {}
 
 func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1898,7 @@ func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyRequest.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PromoteStandbyRequest) GetGrace() *durationpb.Duration {
@@ -1792,7 +1957,7 @@ type PromoteStandbyResponse struct {
 
 func (x *PromoteStandbyResponse) Reset() {
 	*x = PromoteStandbyResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1969,7 @@ func (x *PromoteStandbyResponse) String() string {
 func (*PromoteStandbyResponse) ProtoMessage() {}
 
 func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1982,7 @@ func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyResponse.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PromoteStandbyResponse) GetNodeId() string {
@@ -1943,7 +2108,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x0eserver_version\x18\v \x01(\tR\rserverVersion\x122\n" +
 	"\x15max_semantics_version\x18\f \x01(\rR\x13maxSemanticsVersion\x121\n" +
 	"\x06health\x18\r \x01(\v2\x19.holdfast.v1.MemberHealthR\x06health\x12<\n" +
-	"\fclock_offset\x18< \x01(\v2\x19.google.protobuf.DurationR\vclockOffset\"\x85\x04\n" +
+	"\fclock_offset\x18< \x01(\v2\x19.google.protobuf.DurationR\vclockOffset\"\xc1\x04\n" +
 	"\fMemberHealth\x121\n" +
 	"\x06uptime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06uptime\x12&\n" +
 	"\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n" +
@@ -1957,7 +2122,16 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"overloaded\x18\n" +
 	" \x01(\bR\n" +
-	"overloaded\"N\n" +
+	"overloaded\x12:\n" +
+	"\trollbacks\x18( \x03(\v2\x1c.holdfast.v1.RollbackFindingR\trollbacks\"q\n" +
+	"\x0fRollbackFinding\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\"\x16\n" +
+	"\x14ClearRollbackRequest\"Y\n" +
+	"\x15ClearRollbackResponse\x12\x18\n" +
+	"\acleared\x18\x01 \x01(\rR\acleared\x12&\n" +
+	"\x0ffailed_node_ids\x18\x02 \x03(\tR\rfailedNodeIds\"N\n" +
 	"\x10AddMemberRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"F\n" +
@@ -2010,7 +2184,7 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n" +
 	"\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_KIND_STANDBY\x10\x032\x8d\x06\n" +
+	"\x13MEMBER_KIND_STANDBY\x10\x032\xe5\x06\n" +
 	"\x0eClusterService\x12J\n" +
 	"\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n" +
 	"\bDiagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n" +
@@ -2020,7 +2194,8 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\fRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n" +
 	"\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a'.holdfast.v1.TransferLeadershipResponse\x12Y\n" +
 	"\x0eEndGracePeriod\x12\".holdfast.v1.EndGracePeriodRequest\x1a#.holdfast.v1.EndGracePeriodResponse\x12Y\n" +
-	"\x0ePromoteStandby\x12\".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
+	"\x0ePromoteStandby\x12\".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponse\x12V\n" +
+	"\rClearRollback\x12!.holdfast.v1.ClearRollbackRequest\x1a\".holdfast.v1.ClearRollbackResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_holdfast_v1_cluster_proto_rawDescOnce sync.Once
@@ -2035,7 +2210,7 @@ func file_holdfast_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_holdfast_v1_cluster_proto_goTypes = []any{
 	(FindingSeverity)(0),               // 0: holdfast.v1.FindingSeverity
 	(MemberRole)(0),                    // 1: holdfast.v1.MemberRole
@@ -2052,78 +2227,85 @@ var file_holdfast_v1_cluster_proto_goTypes = []any{
 	(*AwaitLeaderResponse)(nil),        // 12: holdfast.v1.AwaitLeaderResponse
 	(*Member)(nil),                     // 13: holdfast.v1.Member
 	(*MemberHealth)(nil),               // 14: holdfast.v1.MemberHealth
-	(*AddMemberRequest)(nil),           // 15: holdfast.v1.AddMemberRequest
-	(*AddMemberResponse)(nil),          // 16: holdfast.v1.AddMemberResponse
-	(*PromoteMemberRequest)(nil),       // 17: holdfast.v1.PromoteMemberRequest
-	(*PromoteMemberResponse)(nil),      // 18: holdfast.v1.PromoteMemberResponse
-	(*RemoveMemberRequest)(nil),        // 19: holdfast.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 20: holdfast.v1.RemoveMemberResponse
-	(*TransferLeadershipRequest)(nil),  // 21: holdfast.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 22: holdfast.v1.TransferLeadershipResponse
-	(*StandbyStatus)(nil),              // 23: holdfast.v1.StandbyStatus
-	(*PromoteStandbyRequest)(nil),      // 24: holdfast.v1.PromoteStandbyRequest
-	(*PromoteStandbyResponse)(nil),     // 25: holdfast.v1.PromoteStandbyResponse
-	(*ClusterRef)(nil),                 // 26: holdfast.v1.ClusterRef
-	(*Stamp)(nil),                      // 27: holdfast.v1.Stamp
-	(*durationpb.Duration)(nil),        // 28: google.protobuf.Duration
-	(GraceCause)(0),                    // 29: holdfast.v1.GraceCause
-	(*timestamppb.Timestamp)(nil),      // 30: google.protobuf.Timestamp
+	(*RollbackFinding)(nil),            // 15: holdfast.v1.RollbackFinding
+	(*ClearRollbackRequest)(nil),       // 16: holdfast.v1.ClearRollbackRequest
+	(*ClearRollbackResponse)(nil),      // 17: holdfast.v1.ClearRollbackResponse
+	(*AddMemberRequest)(nil),           // 18: holdfast.v1.AddMemberRequest
+	(*AddMemberResponse)(nil),          // 19: holdfast.v1.AddMemberResponse
+	(*PromoteMemberRequest)(nil),       // 20: holdfast.v1.PromoteMemberRequest
+	(*PromoteMemberResponse)(nil),      // 21: holdfast.v1.PromoteMemberResponse
+	(*RemoveMemberRequest)(nil),        // 22: holdfast.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 23: holdfast.v1.RemoveMemberResponse
+	(*TransferLeadershipRequest)(nil),  // 24: holdfast.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 25: holdfast.v1.TransferLeadershipResponse
+	(*StandbyStatus)(nil),              // 26: holdfast.v1.StandbyStatus
+	(*PromoteStandbyRequest)(nil),      // 27: holdfast.v1.PromoteStandbyRequest
+	(*PromoteStandbyResponse)(nil),     // 28: holdfast.v1.PromoteStandbyResponse
+	(*ClusterRef)(nil),                 // 29: holdfast.v1.ClusterRef
+	(*Stamp)(nil),                      // 30: holdfast.v1.Stamp
+	(*durationpb.Duration)(nil),        // 31: google.protobuf.Duration
+	(GraceCause)(0),                    // 32: holdfast.v1.GraceCause
+	(*timestamppb.Timestamp)(nil),      // 33: google.protobuf.Timestamp
 }
 var file_holdfast_v1_cluster_proto_depIdxs = []int32{
-	26, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	29, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	13, // 1: holdfast.v1.GetStatusResponse.members:type_name -> holdfast.v1.Member
-	27, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
-	28, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
-	28, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
-	29, // 5: holdfast.v1.GetStatusResponse.grace_cause:type_name -> holdfast.v1.GraceCause
-	28, // 6: holdfast.v1.GetStatusResponse.token_lead:type_name -> google.protobuf.Duration
+	30, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
+	31, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
+	31, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
+	32, // 5: holdfast.v1.GetStatusResponse.grace_cause:type_name -> holdfast.v1.GraceCause
+	31, // 6: holdfast.v1.GetStatusResponse.token_lead:type_name -> google.protobuf.Duration
 	7,  // 7: holdfast.v1.GetStatusResponse.backup:type_name -> holdfast.v1.BackupStatus
-	28, // 8: holdfast.v1.EndGracePeriodResponse.skipped:type_name -> google.protobuf.Duration
-	28, // 9: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
-	30, // 10: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
-	28, // 11: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
-	28, // 12: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
-	26, // 13: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	31, // 8: holdfast.v1.EndGracePeriodResponse.skipped:type_name -> google.protobuf.Duration
+	31, // 9: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
+	33, // 10: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
+	31, // 11: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
+	31, // 12: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
+	29, // 13: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	10, // 14: holdfast.v1.DiagnoseResponse.findings:type_name -> holdfast.v1.Finding
 	0,  // 15: holdfast.v1.Finding.severity:type_name -> holdfast.v1.FindingSeverity
-	26, // 16: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	29, // 16: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	1,  // 17: holdfast.v1.Member.role:type_name -> holdfast.v1.MemberRole
-	23, // 18: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
+	26, // 18: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
 	2,  // 19: holdfast.v1.Member.kind:type_name -> holdfast.v1.MemberKind
 	14, // 20: holdfast.v1.Member.health:type_name -> holdfast.v1.MemberHealth
-	28, // 21: holdfast.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	28, // 22: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
-	28, // 23: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
-	30, // 24: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	30, // 25: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
-	26, // 26: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	28, // 27: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
-	28, // 28: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
-	28, // 29: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
-	28, // 30: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
-	3,  // 31: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
-	8,  // 32: holdfast.v1.ClusterService.Diagnose:input_type -> holdfast.v1.DiagnoseRequest
-	11, // 33: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
-	15, // 34: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
-	17, // 35: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
-	19, // 36: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
-	21, // 37: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
-	5,  // 38: holdfast.v1.ClusterService.EndGracePeriod:input_type -> holdfast.v1.EndGracePeriodRequest
-	24, // 39: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
-	4,  // 40: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
-	9,  // 41: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
-	12, // 42: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
-	16, // 43: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
-	18, // 44: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
-	20, // 45: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
-	22, // 46: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
-	6,  // 47: holdfast.v1.ClusterService.EndGracePeriod:output_type -> holdfast.v1.EndGracePeriodResponse
-	25, // 48: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
-	40, // [40:49] is the sub-list for method output_type
-	31, // [31:40] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	31, // 21: holdfast.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	31, // 22: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
+	31, // 23: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
+	33, // 24: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	33, // 25: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
+	15, // 26: holdfast.v1.MemberHealth.rollbacks:type_name -> holdfast.v1.RollbackFinding
+	33, // 27: holdfast.v1.RollbackFinding.time:type_name -> google.protobuf.Timestamp
+	29, // 28: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	31, // 29: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
+	31, // 30: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
+	31, // 31: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
+	31, // 32: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
+	3,  // 33: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
+	8,  // 34: holdfast.v1.ClusterService.Diagnose:input_type -> holdfast.v1.DiagnoseRequest
+	11, // 35: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
+	18, // 36: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
+	20, // 37: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
+	22, // 38: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
+	24, // 39: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
+	5,  // 40: holdfast.v1.ClusterService.EndGracePeriod:input_type -> holdfast.v1.EndGracePeriodRequest
+	27, // 41: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
+	16, // 42: holdfast.v1.ClusterService.ClearRollback:input_type -> holdfast.v1.ClearRollbackRequest
+	4,  // 43: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
+	9,  // 44: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
+	12, // 45: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
+	19, // 46: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
+	21, // 47: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
+	23, // 48: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
+	25, // 49: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
+	6,  // 50: holdfast.v1.ClusterService.EndGracePeriod:output_type -> holdfast.v1.EndGracePeriodResponse
+	28, // 51: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
+	17, // 52: holdfast.v1.ClusterService.ClearRollback:output_type -> holdfast.v1.ClearRollbackResponse
+	43, // [43:53] is the sub-list for method output_type
+	33, // [33:43] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_cluster_proto_init() }
@@ -2138,7 +2320,7 @@ func file_holdfast_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_cluster_proto_rawDesc), len(file_holdfast_v1_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   23,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

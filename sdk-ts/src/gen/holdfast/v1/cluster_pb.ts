@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/cluster.proto.
  */
 export const file_holdfast_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IvUEChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIEhAKCGluc2VjdXJlGBAgASgIEhAKCHByb21vdGVkGBkgASgIEhAKCHJlZGFjdGVkGBQgASgIEjIKD2dyYWNlX3JlbWFpbmluZxgXIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIsCgtncmFjZV9jYXVzZRg8IAEoDjIXLmhvbGRmYXN0LnYxLkdyYWNlQ2F1c2USLQoKdG9rZW5fbGVhZBg9IAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZiYWNrdXAYKCABKAsyGS5ob2xkZmFzdC52MS5CYWNrdXBTdGF0dXMiFwoVRW5kR3JhY2VQZXJpb2RSZXF1ZXN0IkQKFkVuZEdyYWNlUGVyaW9kUmVzcG9uc2USKgoHc2tpcHBlZBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiLBAgoMQmFja3VwU3RhdHVzEg0KBXN0b3JlGAEgASgJEisKCGludGVydmFsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjQKEGxhc3RfYmFja3VwX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKD2xhc3RfYmFja3VwX2FnZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIZChFsYXN0X2JhY2t1cF9pbmRleBgFIAEoBBIZChFsYXN0X2JhY2t1cF9ieXRlcxgGIAEoBBIWCg5hcmNoaXZlZF9pbmRleBgHIAEoBBIuCgthcmNoaXZlX2xhZxgIIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVlcnJvchgJIAEoCSIRCg9EaWFnbm9zZVJlcXVlc3QihgEKEERpYWdub3NlUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYSDwoHbm9kZV9pZBgCIAEoCRIPCgdoZWFsdGh5GAMgASgIEiYKCGZpbmRpbmdzGAQgAygLMhQuaG9sZGZhc3QudjEuRmluZGluZyJpCgdGaW5kaW5nEg0KBWNoZWNrGAEgASgJEi4KCHNldmVyaXR5GAIgASgOMhwuaG9sZGZhc3QudjEuRmluZGluZ1NldmVyaXR5Eg8KB21lc3NhZ2UYAyABKAkSDgoGcmVtZWR5GAQgASgJIigKEkF3YWl0TGVhZGVyUmVxdWVzdBISCgphZnRlcl90ZXJtGAEgASgEIj8KE0F3YWl0TGVhZGVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYipAMKBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCRISCgpjbGllbnRfdXJsGAMgASgJEiUKBHJvbGUYBCABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJSb2xlEhEKCXJlYWNoYWJsZRgFIAEoCBIVCg1hcHBsaWVkX2luZGV4GAYgASgEEgwKBG5hbWUYByABKAkSCwoDbGFnGAggASgEEisKB3N0YW5kYnkYGSABKAsyGi5ob2xkZmFzdC52MS5TdGFuZGJ5U3RhdHVzEiUKBGtpbmQYCSABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJLaW5kEgwKBHpvbmUYCiABKAkSFgoOc2VydmVyX3ZlcnNpb24YCyABKAkSHQoVbWF4X3NlbWFudGljc192ZXJzaW9uGAwgASgNEikKBmhlYWx0aBgNIAEoCzIZLmhvbGRmYXN0LnYxLk1lbWJlckhlYWx0aBIvCgxjbG9ja19vZmZzZXQYPCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i7wIKDE1lbWJlckhlYWx0aBIpCgZ1cHRpbWUYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPZGlza19zaXplX2J5dGVzGAIgASgEEhwKFGRpc2tfYXZhaWxhYmxlX2J5dGVzGAMgASgEEjUKEmRpc2tfd3JpdGVfbGF0ZW5jeRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxtZW1vcnlfdXNhZ2UYBSABKAESOwoXY2VydGlmaWNhdGVfZXhwaXJlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKDmNhX2V4cGlyZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIZChF0bHNfcmVsb2FkX2ZhaWxlZBgIIAEoCBIQCghpbnNlY3VyZRgJIAEoCBISCgpvdmVybG9hZGVkGAogASgIIjkKEEFkZE1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCRIUCgxwZWVyX2FkZHJlc3MYAiABKAkiPQoRQWRkTWVtYmVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYiJwoUUHJvbW90ZU1lbWJlclJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIXChVQcm9tb3RlTWVtYmVyUmVzcG9uc2UiJgoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhYKFFJlbW92ZU1lbWJlclJlc3BvbnNlIiwKGVRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QSDwoHbm9kZV9pZBgBIAEoCSIvChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRIRCglsZWFkZXJfaWQYASABKAkiYwoNU3RhbmRieVN0YXR1cxImCgNsYWcYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEQoJcHJvbW90aW5nGAIgASgIEhcKD3Byb21vdGlvbl9lcnJvchgDIAEoCSKBAQoVUHJvbW90ZVN0YW5kYnlSZXF1ZXN0EigKBWdyYWNlGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWZvcmNlGAIgASgIEg8KB2V4Y2x1ZGUYAyADKAkSDQoFZXBvY2gYBCABKA0SDwoHZHJ5X3J1bhgFIAEoCCK9AQoWUHJvbW90ZVN0YW5kYnlSZXNwb25zZRIPCgdub2RlX2lkGAEgASgJEhYKDnByZXZpb3VzX2Vwb2NoGAIgASgNEg0KBWluZGV4GAMgASgEEiYKA2xhZxgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgtsb25nZXN0X3R0bBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhITCgtzdGFuZGJ5X2lkcxgGIAMoCSrBAQoPRmluZGluZ1NldmVyaXR5EiAKHEZJTkRJTkdfU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIXChNGSU5ESU5HX1NFVkVSSVRZX09LEAESGQoVRklORElOR19TRVZFUklUWV9OT1RFEAISHAoYRklORElOR19TRVZFUklUWV9XQVJOSU5HEAMSHAoYRklORElOR19TRVZFUklUWV9GQUlMVVJFEAQSHAoYRklORElOR19TRVZFUklUWV9VTktOT1dOEAUqdAoKTWVtYmVyUm9sZRIbChdNRU1CRVJfUk9MRV9VTlNQRUNJRklFRBAAEhYKEk1FTUJFUl9ST0xFX0xFQURFUhABEhgKFE1FTUJFUl9ST0xFX0ZPTExPV0VSEAISFwoTTUVNQkVSX1JPTEVfTEVBUk5FUhADKnQKCk1lbWJlcktpbmQSGwoXTUVNQkVSX0tJTkRfVU5TUEVDSUZJRUQQABIXChNNRU1CRVJfS0lORF9SRUdVTEFSEAESFwoTTUVNQkVSX0tJTkRfR0FURVdBWRACEhcKE01FTUJFUl9LSU5EX1NUQU5EQlkQAzKNBgoOQ2x1c3RlclNlcnZpY2USSgoJR2V0U3RhdHVzEh0uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkdldFN0YXR1c1Jlc3BvbnNlEkcKCERpYWdub3NlEhwuaG9sZGZhc3QudjEuRGlhZ25vc2VSZXF1ZXN0Gh0uaG9sZGZhc3QudjEuRGlhZ25vc2VSZXNwb25zZRJQCgtBd2FpdExlYWRlchIfLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVxdWVzdBogLmhvbGRmYXN0LnYxLkF3YWl0TGVhZGVyUmVzcG9uc2USSgoJQWRkTWVtYmVyEh0uaG9sZGZhc3QudjEuQWRkTWVtYmVyUmVxdWVzdBoeLmhvbGRmYXN0LnYxLkFkZE1lbWJlclJlc3BvbnNlElYKDVByb21vdGVNZW1iZXISIS5ob2xkZmFzdC52MS5Qcm9tb3RlTWVtYmVyUmVxdWVzdBoiLmhvbGRmYXN0LnYxLlByb21vdGVNZW1iZXJSZXNwb25zZRJTCgxSZW1vdmVNZW1iZXISIC5ob2xkZmFzdC52MS5SZW1vdmVNZW1iZXJSZXF1ZXN0GiEuaG9sZGZhc3QudjEuUmVtb3ZlTWVtYmVyUmVzcG9uc2USZQoSVHJhbnNmZXJMZWFkZXJzaGlwEiYuaG9sZGZhc3QudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBonLmhvbGRmYXN0LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlElkKDkVuZEdyYWNlUGVyaW9kEiIuaG9sZGZhc3QudjEuRW5kR3JhY2VQZXJpb2RSZXF1ZXN0GiMuaG9sZGZhc3QudjEuRW5kR3JhY2VQZXJpb2RSZXNwb25zZRJZCg5Qcm9tb3RlU3RhbmRieRIiLmhvbGRmYXN0LnYxLlByb21vdGVTdGFuZGJ5UmVxdWVzdBojLmhvbGRmYXN0LnYxLlByb21vdGVTdGFuZGJ5UmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
+  fileDesc("Chlob2xkZmFzdC92MS9jbHVzdGVyLnByb3RvEgtob2xkZmFzdC52MSISChBHZXRTdGF0dXNSZXF1ZXN0IvUEChFHZXRTdGF0dXNSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZhIPCgdub2RlX2lkGAIgASgJEhEKCWxlYWRlcl9pZBgDIAEoCRIMCgR0ZXJtGAQgASgEEiQKB21lbWJlcnMYBSADKAsyEy5ob2xkZmFzdC52MS5NZW1iZXISIQoFc3RhbXAYBiABKAsyEi5ob2xkZmFzdC52MS5TdGFtcBISCgpzdGF0ZV9oYXNoGAcgASgJEhkKEXNlbWFudGljc192ZXJzaW9uGAggASgNEhAKCHNlc3Npb25zGAkgASgEEg4KBmdyYW50cxgKIAEoBBIPCgd3YWl0aW5nGAsgASgEEhYKDnNlcnZlcl92ZXJzaW9uGAwgASgJEikKBnVwdGltZRgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIPCgdoZWFsdGh5GA4gASgIEhMKC21lbW9yeV9mdWxsGA8gASgIEhAKCGluc2VjdXJlGBAgASgIEhAKCHByb21vdGVkGBkgASgIEhAKCHJlZGFjdGVkGBQgASgIEjIKD2dyYWNlX3JlbWFpbmluZxgXIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIsCgtncmFjZV9jYXVzZRg8IAEoDjIXLmhvbGRmYXN0LnYxLkdyYWNlQ2F1c2USLQoKdG9rZW5fbGVhZBg9IAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZiYWNrdXAYKCABKAsyGS5ob2xkZmFzdC52MS5CYWNrdXBTdGF0dXMiFwoVRW5kR3JhY2VQZXJpb2RSZXF1ZXN0IkQKFkVuZEdyYWNlUGVyaW9kUmVzcG9uc2USKgoHc2tpcHBlZBgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiLBAgoMQmFja3VwU3RhdHVzEg0KBXN0b3JlGAEgASgJEisKCGludGVydmFsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEjQKEGxhc3RfYmFja3VwX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKD2xhc3RfYmFja3VwX2FnZRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIZChFsYXN0X2JhY2t1cF9pbmRleBgFIAEoBBIZChFsYXN0X2JhY2t1cF9ieXRlcxgGIAEoBBIWCg5hcmNoaXZlZF9pbmRleBgHIAEoBBIuCgthcmNoaXZlX2xhZxgIIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVlcnJvchgJIAEoCSIRCg9EaWFnbm9zZVJlcXVlc3QihgEKEERpYWdub3NlUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYSDwoHbm9kZV9pZBgCIAEoCRIPCgdoZWFsdGh5GAMgASgIEiYKCGZpbmRpbmdzGAQgAygLMhQuaG9sZGZhc3QudjEuRmluZGluZyJpCgdGaW5kaW5nEg0KBWNoZWNrGAEgASgJEi4KCHNldmVyaXR5GAIgASgOMhwuaG9sZGZhc3QudjEuRmluZGluZ1NldmVyaXR5Eg8KB21lc3NhZ2UYAyABKAkSDgoGcmVtZWR5GAQgASgJIigKEkF3YWl0TGVhZGVyUmVxdWVzdBISCgphZnRlcl90ZXJtGAEgASgEIj8KE0F3YWl0TGVhZGVyUmVzcG9uc2USKAoHY2x1c3RlchgBIAEoCzIXLmhvbGRmYXN0LnYxLkNsdXN0ZXJSZWYipAMKBk1lbWJlchIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCRISCgpjbGllbnRfdXJsGAMgASgJEiUKBHJvbGUYBCABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJSb2xlEhEKCXJlYWNoYWJsZRgFIAEoCBIVCg1hcHBsaWVkX2luZGV4GAYgASgEEgwKBG5hbWUYByABKAkSCwoDbGFnGAggASgEEisKB3N0YW5kYnkYGSABKAsyGi5ob2xkZmFzdC52MS5TdGFuZGJ5U3RhdHVzEiUKBGtpbmQYCSABKA4yFy5ob2xkZmFzdC52MS5NZW1iZXJLaW5kEgwKBHpvbmUYCiABKAkSFgoOc2VydmVyX3ZlcnNpb24YCyABKAkSHQoVbWF4X3NlbWFudGljc192ZXJzaW9uGAwgASgNEikKBmhlYWx0aBgNIAEoCzIZLmhvbGRmYXN0LnYxLk1lbWJlckhlYWx0aBIvCgxjbG9ja19vZmZzZXQYPCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24ioAMKDE1lbWJlckhlYWx0aBIpCgZ1cHRpbWUYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFwoPZGlza19zaXplX2J5dGVzGAIgASgEEhwKFGRpc2tfYXZhaWxhYmxlX2J5dGVzGAMgASgEEjUKEmRpc2tfd3JpdGVfbGF0ZW5jeRgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIUCgxtZW1vcnlfdXNhZ2UYBSABKAESOwoXY2VydGlmaWNhdGVfZXhwaXJlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKDmNhX2V4cGlyZV90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIZChF0bHNfcmVsb2FkX2ZhaWxlZBgIIAEoCBIQCghpbnNlY3VyZRgJIAEoCBISCgpvdmVybG9hZGVkGAogASgIEi8KCXJvbGxiYWNrcxgoIAMoCzIcLmhvbGRmYXN0LnYxLlJvbGxiYWNrRmluZGluZyJbCg9Sb2xsYmFja0ZpbmRpbmcSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAIgASgJEg4KBmRldGFpbBgDIAEoCSIWChRDbGVhclJvbGxiYWNrUmVxdWVzdCJBChVDbGVhclJvbGxiYWNrUmVzcG9uc2USDwoHY2xlYXJlZBgBIAEoDRIXCg9mYWlsZWRfbm9kZV9pZHMYAiADKAkiOQoQQWRkTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJEhQKDHBlZXJfYWRkcmVzcxgCIAEoCSI9ChFBZGRNZW1iZXJSZXNwb25zZRIoCgdjbHVzdGVyGAEgASgLMhcuaG9sZGZhc3QudjEuQ2x1c3RlclJlZiInChRQcm9tb3RlTWVtYmVyUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIhcKFVByb21vdGVNZW1iZXJSZXNwb25zZSImChNSZW1vdmVNZW1iZXJSZXF1ZXN0Eg8KB25vZGVfaWQYASABKAkiFgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2UiLAoZVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBIPCgdub2RlX2lkGAEgASgJIi8KGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEhEKCWxlYWRlcl9pZBgBIAEoCSJjCg1TdGFuZGJ5U3RhdHVzEiYKA2xhZxgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIRCglwcm9tb3RpbmcYAiABKAgSFwoPcHJvbW90aW9uX2Vycm9yGAMgASgJIoEBChVQcm9tb3RlU3RhbmRieVJlcXVlc3QSKAoFZ3JhY2UYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDQoFZm9yY2UYAiABKAgSDwoHZXhjbHVkZRgDIAMoCRINCgVlcG9jaBgEIAEoDRIPCgdkcnlfcnVuGAUgASgIIr0BChZQcm9tb3RlU3RhbmRieVJlc3BvbnNlEg8KB25vZGVfaWQYASABKAkSFgoOcHJldmlvdXNfZXBvY2gYAiABKA0SDQoFaW5kZXgYAyABKAQSJgoDbGFnGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEi4KC2xvbmdlc3RfdHRsGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhMKC3N0YW5kYnlfaWRzGAYgAygJKsEBCg9GaW5kaW5nU2V2ZXJpdHkSIAocRklORElOR19TRVZFUklUWV9VTlNQRUNJRklFRBAAEhcKE0ZJTkRJTkdfU0VWRVJJVFlfT0sQARIZChVGSU5ESU5HX1NFVkVSSVRZX05PVEUQAhIcChhGSU5ESU5HX1NFVkVSSVRZX1dBUk5JTkcQAxIcChhGSU5ESU5HX1NFVkVSSVRZX0ZBSUxVUkUQBBIcChhGSU5ESU5HX1NFVkVSSVRZX1VOS05PV04QBSp0CgpNZW1iZXJSb2xlEhsKF01FTUJFUl9ST0xFX1VOU1BFQ0lGSUVEEAASFgoSTUVNQkVSX1JPTEVfTEVBREVSEAESGAoUTUVNQkVSX1JPTEVfRk9MTE9XRVIQAhIXChNNRU1CRVJfUk9MRV9MRUFSTkVSEAMqdAoKTWVtYmVyS2luZBIbChdNRU1CRVJfS0lORF9VTlNQRUNJRklFRBAAEhcKE01FTUJFUl9LSU5EX1JFR1VMQVIQARIXChNNRU1CRVJfS0lORF9HQVRFV0FZEAISFwoTTUVNQkVSX0tJTkRfU1RBTkRCWRADMuUGCg5DbHVzdGVyU2VydmljZRJKCglHZXRTdGF0dXMSHS5ob2xkZmFzdC52MS5HZXRTdGF0dXNSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuR2V0U3RhdHVzUmVzcG9uc2USRwoIRGlhZ25vc2USHC5ob2xkZmFzdC52MS5EaWFnbm9zZVJlcXVlc3QaHS5ob2xkZmFzdC52MS5EaWFnbm9zZVJlc3BvbnNlElAKC0F3YWl0TGVhZGVyEh8uaG9sZGZhc3QudjEuQXdhaXRMZWFkZXJSZXF1ZXN0GiAuaG9sZGZhc3QudjEuQXdhaXRMZWFkZXJSZXNwb25zZRJKCglBZGRNZW1iZXISHS5ob2xkZmFzdC52MS5BZGRNZW1iZXJSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuQWRkTWVtYmVyUmVzcG9uc2USVgoNUHJvbW90ZU1lbWJlchIhLmhvbGRmYXN0LnYxLlByb21vdGVNZW1iZXJSZXF1ZXN0GiIuaG9sZGZhc3QudjEuUHJvbW90ZU1lbWJlclJlc3BvbnNlElMKDFJlbW92ZU1lbWJlchIgLmhvbGRmYXN0LnYxLlJlbW92ZU1lbWJlclJlcXVlc3QaIS5ob2xkZmFzdC52MS5SZW1vdmVNZW1iZXJSZXNwb25zZRJlChJUcmFuc2ZlckxlYWRlcnNoaXASJi5ob2xkZmFzdC52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GicuaG9sZGZhc3QudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USWQoORW5kR3JhY2VQZXJpb2QSIi5ob2xkZmFzdC52MS5FbmRHcmFjZVBlcmlvZFJlcXVlc3QaIy5ob2xkZmFzdC52MS5FbmRHcmFjZVBlcmlvZFJlc3BvbnNlElkKDlByb21vdGVTdGFuZGJ5EiIuaG9sZGZhc3QudjEuUHJvbW90ZVN0YW5kYnlSZXF1ZXN0GiMuaG9sZGZhc3QudjEuUHJvbW90ZVN0YW5kYnlSZXNwb25zZRJWCg1DbGVhclJvbGxiYWNrEiEuaG9sZGZhc3QudjEuQ2xlYXJSb2xsYmFja1JlcXVlc3QaIi5ob2xkZmFzdC52MS5DbGVhclJvbGxiYWNrUmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
 
 /**
  * GetStatusRequest has no parameters.
@@ -661,6 +661,13 @@ export type MemberHealth = Message<"holdfast.v1.MemberHealth"> & {
    * @generated from field: bool overloaded = 10;
    */
   overloaded: boolean;
+
+  /**
+   * Rollbacks that the node has found and no operator has cleared, oldest first (HF-10.13).
+   *
+   * @generated from field: repeated holdfast.v1.RollbackFinding rollbacks = 40;
+   */
+  rollbacks: RollbackFinding[];
 };
 
 /**
@@ -669,6 +676,84 @@ export type MemberHealth = Message<"holdfast.v1.MemberHealth"> & {
  */
 export const MemberHealthSchema: GenMessage<MemberHealth> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_cluster, 11);
+
+/**
+ * RollbackFinding is evidence that a node or its cluster went back to older data.
+ *
+ * @generated from message holdfast.v1.RollbackFinding
+ */
+export type RollbackFinding = Message<"holdfast.v1.RollbackFinding"> & {
+  /**
+   * When the node found the evidence, by its own clock.
+   *
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * Where the evidence came from, such as `peer`, `log` or `backup store`.
+   *
+   * @generated from field: string source = 2;
+   */
+  source: string;
+
+  /**
+   * Description for an operator.
+   *
+   * @generated from field: string detail = 3;
+   */
+  detail: string;
+};
+
+/**
+ * Describes the message holdfast.v1.RollbackFinding.
+ * Use `create(RollbackFindingSchema)` to create a new message.
+ */
+export const RollbackFindingSchema: GenMessage<RollbackFinding> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 12);
+
+/**
+ * ClearRollbackRequest has no parameters.
+ *
+ * @generated from message holdfast.v1.ClearRollbackRequest
+ */
+export type ClearRollbackRequest = Message<"holdfast.v1.ClearRollbackRequest"> & {
+};
+
+/**
+ * Describes the message holdfast.v1.ClearRollbackRequest.
+ * Use `create(ClearRollbackRequestSchema)` to create a new message.
+ */
+export const ClearRollbackRequestSchema: GenMessage<ClearRollbackRequest> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 13);
+
+/**
+ * ClearRollbackResponse describes what was cleared.
+ *
+ * @generated from message holdfast.v1.ClearRollbackResponse
+ */
+export type ClearRollbackResponse = Message<"holdfast.v1.ClearRollbackResponse"> & {
+  /**
+   * Number of findings that were cleared, over all members.
+   *
+   * @generated from field: uint32 cleared = 1;
+   */
+  cleared: number;
+
+  /**
+   * IDs of the members that did not confirm, and may keep their findings.
+   *
+   * @generated from field: repeated string failed_node_ids = 2;
+   */
+  failedNodeIds: string[];
+};
+
+/**
+ * Describes the message holdfast.v1.ClearRollbackResponse.
+ * Use `create(ClearRollbackResponseSchema)` to create a new message.
+ */
+export const ClearRollbackResponseSchema: GenMessage<ClearRollbackResponse> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_cluster, 14);
 
 /**
  * AddMemberRequest identifies a running node that is waiting to join the cluster.
@@ -696,7 +781,7 @@ export type AddMemberRequest = Message<"holdfast.v1.AddMemberRequest"> & {
  * Use `create(AddMemberRequestSchema)` to create a new message.
  */
 export const AddMemberRequestSchema: GenMessage<AddMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 12);
+  messageDesc(file_holdfast_v1_cluster, 15);
 
 /**
  * AddMemberResponse confirms that the node was added.
@@ -717,7 +802,7 @@ export type AddMemberResponse = Message<"holdfast.v1.AddMemberResponse"> & {
  * Use `create(AddMemberResponseSchema)` to create a new message.
  */
 export const AddMemberResponseSchema: GenMessage<AddMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 13);
+  messageDesc(file_holdfast_v1_cluster, 16);
 
 /**
  * PromoteMemberRequest identifies the learner to promote.
@@ -738,7 +823,7 @@ export type PromoteMemberRequest = Message<"holdfast.v1.PromoteMemberRequest"> &
  * Use `create(PromoteMemberRequestSchema)` to create a new message.
  */
 export const PromoteMemberRequestSchema: GenMessage<PromoteMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 14);
+  messageDesc(file_holdfast_v1_cluster, 17);
 
 /**
  * PromoteMemberResponse confirms that the node is a voter.
@@ -753,7 +838,7 @@ export type PromoteMemberResponse = Message<"holdfast.v1.PromoteMemberResponse">
  * Use `create(PromoteMemberResponseSchema)` to create a new message.
  */
 export const PromoteMemberResponseSchema: GenMessage<PromoteMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 15);
+  messageDesc(file_holdfast_v1_cluster, 18);
 
 /**
  * RemoveMemberRequest identifies the member to remove.
@@ -774,7 +859,7 @@ export type RemoveMemberRequest = Message<"holdfast.v1.RemoveMemberRequest"> & {
  * Use `create(RemoveMemberRequestSchema)` to create a new message.
  */
 export const RemoveMemberRequestSchema: GenMessage<RemoveMemberRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 16);
+  messageDesc(file_holdfast_v1_cluster, 19);
 
 /**
  * RemoveMemberResponse confirms that the node is no longer a member.
@@ -789,7 +874,7 @@ export type RemoveMemberResponse = Message<"holdfast.v1.RemoveMemberResponse"> &
  * Use `create(RemoveMemberResponseSchema)` to create a new message.
  */
 export const RemoveMemberResponseSchema: GenMessage<RemoveMemberResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 17);
+  messageDesc(file_holdfast_v1_cluster, 20);
 
 /**
  * TransferLeadershipRequest selects the next leader.
@@ -810,7 +895,7 @@ export type TransferLeadershipRequest = Message<"holdfast.v1.TransferLeadershipR
  * Use `create(TransferLeadershipRequestSchema)` to create a new message.
  */
 export const TransferLeadershipRequestSchema: GenMessage<TransferLeadershipRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 18);
+  messageDesc(file_holdfast_v1_cluster, 21);
 
 /**
  * TransferLeadershipResponse identifies the new leader.
@@ -831,7 +916,7 @@ export type TransferLeadershipResponse = Message<"holdfast.v1.TransferLeadership
  * Use `create(TransferLeadershipResponseSchema)` to create a new message.
  */
 export const TransferLeadershipResponseSchema: GenMessage<TransferLeadershipResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 19);
+  messageDesc(file_holdfast_v1_cluster, 22);
 
 /**
  * StandbyStatus is a standby's report on its own state.
@@ -867,7 +952,7 @@ export type StandbyStatus = Message<"holdfast.v1.StandbyStatus"> & {
  * Use `create(StandbyStatusSchema)` to create a new message.
  */
 export const StandbyStatusSchema: GenMessage<StandbyStatus> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 20);
+  messageDesc(file_holdfast_v1_cluster, 23);
 
 /**
  * PromoteStandbyRequest configures a promotion.
@@ -916,7 +1001,7 @@ export type PromoteStandbyRequest = Message<"holdfast.v1.PromoteStandbyRequest">
  * Use `create(PromoteStandbyRequestSchema)` to create a new message.
  */
 export const PromoteStandbyRequestSchema: GenMessage<PromoteStandbyRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 21);
+  messageDesc(file_holdfast_v1_cluster, 24);
 
 /**
  * PromoteStandbyResponse describes the standby that was chosen.
@@ -972,7 +1057,7 @@ export type PromoteStandbyResponse = Message<"holdfast.v1.PromoteStandbyResponse
  * Use `create(PromoteStandbyResponseSchema)` to create a new message.
  */
 export const PromoteStandbyResponseSchema: GenMessage<PromoteStandbyResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_cluster, 22);
+  messageDesc(file_holdfast_v1_cluster, 25);
 
 /**
  * FindingSeverity says how urgent a finding is. WARNING, FAILURE and UNKNOWN make
@@ -1220,6 +1305,17 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof PromoteStandbyRequestSchema;
     output: typeof PromoteStandbyResponseSchema;
+  },
+  /**
+   * ClearRollback makes all members stop reporting the rollbacks that they have found so far (HF-10.13). It
+   * requires the `operate` action.
+   *
+   * @generated from rpc holdfast.v1.ClusterService.ClearRollback
+   */
+  clearRollback: {
+    methodKind: "unary";
+    input: typeof ClearRollbackRequestSchema;
+    output: typeof ClearRollbackResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_holdfast_v1_cluster, 0);

@@ -2493,6 +2493,98 @@ func (x *ExamineRequest) GetBackupIndex() uint64 {
 	return 0
 }
 
+// ClearFindingsRequest names the member whose findings to clear.
+type ClearFindingsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the member. Any other node rejects the request.
+	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClearFindingsRequest) Reset() {
+	*x = ClearFindingsRequest{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClearFindingsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClearFindingsRequest) ProtoMessage() {}
+
+func (x *ClearFindingsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClearFindingsRequest.ProtoReflect.Descriptor instead.
+func (*ClearFindingsRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ClearFindingsRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// ClearFindingsResponse confirms that the node has no findings left.
+type ClearFindingsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Number of findings that the node had.
+	Cleared       uint32 `protobuf:"varint,1,opt,name=cleared,proto3" json:"cleared,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClearFindingsResponse) Reset() {
+	*x = ClearFindingsResponse{}
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClearFindingsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClearFindingsResponse) ProtoMessage() {}
+
+func (x *ClearFindingsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClearFindingsResponse.ProtoReflect.Descriptor instead.
+func (*ClearFindingsResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ClearFindingsResponse) GetCleared() uint32 {
+	if x != nil {
+		return x.Cleared
+	}
+	return 0
+}
+
 // ExamineResponse contains what is too expensive to report in every DescribeResponse.
 type ExamineResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2522,7 +2614,7 @@ type ExamineResponse struct {
 
 func (x *ExamineResponse) Reset() {
 	*x = ExamineResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2626,7 @@ func (x *ExamineResponse) String() string {
 func (*ExamineResponse) ProtoMessage() {}
 
 func (x *ExamineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2639,7 @@ func (x *ExamineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExamineResponse.ProtoReflect.Descriptor instead.
 func (*ExamineResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExamineResponse) GetExpectedVoters() uint32 {
@@ -2635,7 +2727,7 @@ type LoadReport struct {
 
 func (x *LoadReport) Reset() {
 	*x = LoadReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2739,7 @@ func (x *LoadReport) String() string {
 func (*LoadReport) ProtoMessage() {}
 
 func (x *LoadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2752,7 @@ func (x *LoadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadReport.ProtoReflect.Descriptor instead.
 func (*LoadReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LoadReport) GetDelay() *durationpb.Duration {
@@ -2699,7 +2791,7 @@ type PrincipalLoad struct {
 
 func (x *PrincipalLoad) Reset() {
 	*x = PrincipalLoad{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2711,7 +2803,7 @@ func (x *PrincipalLoad) String() string {
 func (*PrincipalLoad) ProtoMessage() {}
 
 func (x *PrincipalLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2724,7 +2816,7 @@ func (x *PrincipalLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrincipalLoad.ProtoReflect.Descriptor instead.
 func (*PrincipalLoad) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PrincipalLoad) GetPrincipal() string {
@@ -2763,7 +2855,7 @@ type DialResult struct {
 
 func (x *DialResult) Reset() {
 	*x = DialResult{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +2867,7 @@ func (x *DialResult) String() string {
 func (*DialResult) ProtoMessage() {}
 
 func (x *DialResult) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +2880,7 @@ func (x *DialResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DialResult.ProtoReflect.Descriptor instead.
 func (*DialResult) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DialResult) GetNodeId() string {
@@ -2831,7 +2923,7 @@ type FileReport struct {
 
 func (x *FileReport) Reset() {
 	*x = FileReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +2935,7 @@ func (x *FileReport) String() string {
 func (*FileReport) ProtoMessage() {}
 
 func (x *FileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +2948,7 @@ func (x *FileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileReport.ProtoReflect.Descriptor instead.
 func (*FileReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FileReport) GetErrors() []string {
@@ -2911,7 +3003,7 @@ type StoreReport struct {
 
 func (x *StoreReport) Reset() {
 	*x = StoreReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2923,7 +3015,7 @@ func (x *StoreReport) String() string {
 func (*StoreReport) ProtoMessage() {}
 
 func (x *StoreReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2936,7 +3028,7 @@ func (x *StoreReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreReport.ProtoReflect.Descriptor instead.
 func (*StoreReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StoreReport) GetStore() string {
@@ -2984,7 +3076,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2996,7 +3088,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3009,7 +3101,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DiskReport) GetName() string {
@@ -3055,7 +3147,7 @@ type Forecast struct {
 
 func (x *Forecast) Reset() {
 	*x = Forecast{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3159,7 @@ func (x *Forecast) String() string {
 func (*Forecast) ProtoMessage() {}
 
 func (x *Forecast) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3172,7 @@ func (x *Forecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
 func (*Forecast) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Forecast) GetResource() string {
@@ -3115,7 +3207,7 @@ type RemovedRequest struct {
 
 func (x *RemovedRequest) Reset() {
 	*x = RemovedRequest{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3127,7 +3219,7 @@ func (x *RemovedRequest) String() string {
 func (*RemovedRequest) ProtoMessage() {}
 
 func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3232,7 @@ func (x *RemovedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedRequest.ProtoReflect.Descriptor instead.
 func (*RemovedRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemovedRequest) GetNodeId() string {
@@ -3162,7 +3254,7 @@ type RemovedResponse struct {
 
 func (x *RemovedResponse) Reset() {
 	*x = RemovedResponse{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3174,7 +3266,7 @@ func (x *RemovedResponse) String() string {
 func (*RemovedResponse) ProtoMessage() {}
 
 func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3187,7 +3279,7 @@ func (x *RemovedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedResponse.ProtoReflect.Descriptor instead.
 func (*RemovedResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RemovedResponse) GetRemoved() bool {
@@ -3214,7 +3306,7 @@ type RecordAction struct {
 
 func (x *RecordAction) Reset() {
 	*x = RecordAction{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3318,7 @@ func (x *RecordAction) String() string {
 func (*RecordAction) ProtoMessage() {}
 
 func (x *RecordAction) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3331,7 @@ func (x *RecordAction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAction.ProtoReflect.Descriptor instead.
 func (*RecordAction) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RecordAction) GetAction() string {
@@ -3279,7 +3371,7 @@ type ActionRecorded struct {
 
 func (x *ActionRecorded) Reset() {
 	*x = ActionRecorded{}
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3291,7 +3383,7 @@ func (x *ActionRecorded) String() string {
 func (*ActionRecorded) ProtoMessage() {}
 
 func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_holdfast_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3304,7 +3396,7 @@ func (x *ActionRecorded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActionRecorded.ProtoReflect.Descriptor instead.
 func (*ActionRecorded) Descriptor() ([]byte, []int) {
-	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_holdfast_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -3468,7 +3560,11 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06member\x18\x01 \x01(\v2\x1d.holdfast.v1.MemberEncryptionR\x06member\"L\n" +
 	"\x0eExamineRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fbackup_index\x18\x02 \x01(\x04R\vbackupIndex\"\x92\x04\n" +
+	"\fbackup_index\x18\x02 \x01(\x04R\vbackupIndex\"/\n" +
+	"\x14ClearFindingsRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"1\n" +
+	"\x15ClearFindingsResponse\x12\x18\n" +
+	"\acleared\x18\x01 \x01(\rR\acleared\"\x92\x04\n" +
 	"\x0fExamineResponse\x12'\n" +
 	"\x0fexpected_voters\x18\x01 \x01(\rR\x0eexpectedVoters\x122\n" +
 	"\x05dials\x18\x02 \x03(\v2\x1c.holdfast.peer.v1.DialResultR\x05dials\x122\n" +
@@ -3542,7 +3638,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x15PLACEMENT_UNSPECIFIED\x10\x00\x12\x1f\n" +
 	"\x1bPLACEMENT_OTHER_FILE_SYSTEM\x10\x01\x12\x1e\n" +
 	"\x1aPLACEMENT_SAME_FILE_SYSTEM\x10\x02\x12\x1c\n" +
-	"\x18PLACEMENT_DATA_DIRECTORY\x10\x032\xf5\x05\n" +
+	"\x18PLACEMENT_DATA_DIRECTORY\x10\x032\xd7\x06\n" +
 	"\vPeerService\x12Q\n" +
 	"\bDescribe\x12!.holdfast.peer.v1.DescribeRequest\x1a\".holdfast.peer.v1.DescribeResponse\x12N\n" +
 	"\aForward\x12 .holdfast.peer.v1.ForwardRequest\x1a!.holdfast.peer.v1.ForwardResponse\x12H\n" +
@@ -3552,7 +3648,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\tReadIndex\x12\".holdfast.peer.v1.ReadIndexRequest\x1a#.holdfast.peer.v1.ReadIndexResponse\x12N\n" +
 	"\aRemoved\x12 .holdfast.peer.v1.RemovedRequest\x1a!.holdfast.peer.v1.RemovedResponse\x12c\n" +
 	"\x0eEncryptionKeys\x12'.holdfast.peer.v1.EncryptionKeysRequest\x1a(.holdfast.peer.v1.EncryptionKeysResponse\x12N\n" +
-	"\aExamine\x12 .holdfast.peer.v1.ExamineRequest\x1a!.holdfast.peer.v1.ExamineResponseBGZEgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1;peerv1b\x06proto3"
+	"\aExamine\x12 .holdfast.peer.v1.ExamineRequest\x1a!.holdfast.peer.v1.ExamineResponse\x12`\n" +
+	"\rClearFindings\x12&.holdfast.peer.v1.ClearFindingsRequest\x1a'.holdfast.peer.v1.ClearFindingsResponseBGZEgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_holdfast_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -3567,7 +3664,7 @@ func file_holdfast_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_holdfast_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(Shutdown)(0),                         // 0: holdfast.peer.v1.Shutdown
 	(Placement)(0),                        // 1: holdfast.peer.v1.Placement
@@ -3594,166 +3691,170 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*EncryptionKeysRequest)(nil),         // 22: holdfast.peer.v1.EncryptionKeysRequest
 	(*EncryptionKeysResponse)(nil),        // 23: holdfast.peer.v1.EncryptionKeysResponse
 	(*ExamineRequest)(nil),                // 24: holdfast.peer.v1.ExamineRequest
-	(*ExamineResponse)(nil),               // 25: holdfast.peer.v1.ExamineResponse
-	(*LoadReport)(nil),                    // 26: holdfast.peer.v1.LoadReport
-	(*PrincipalLoad)(nil),                 // 27: holdfast.peer.v1.PrincipalLoad
-	(*DialResult)(nil),                    // 28: holdfast.peer.v1.DialResult
-	(*FileReport)(nil),                    // 29: holdfast.peer.v1.FileReport
-	(*StoreReport)(nil),                   // 30: holdfast.peer.v1.StoreReport
-	(*DiskReport)(nil),                    // 31: holdfast.peer.v1.DiskReport
-	(*Forecast)(nil),                      // 32: holdfast.peer.v1.Forecast
-	(*RemovedRequest)(nil),                // 33: holdfast.peer.v1.RemovedRequest
-	(*RemovedResponse)(nil),               // 34: holdfast.peer.v1.RemovedResponse
-	(*RecordAction)(nil),                  // 35: holdfast.peer.v1.RecordAction
-	(*ActionRecorded)(nil),                // 36: holdfast.peer.v1.ActionRecorded
-	(*v1.StandbyStatus)(nil),              // 37: holdfast.v1.StandbyStatus
-	(*v1.MemberHealth)(nil),               // 38: holdfast.v1.MemberHealth
-	(*v1.BackupStatus)(nil),               // 39: holdfast.v1.BackupStatus
-	(*v1.ExecuteRequest)(nil),             // 40: holdfast.v1.ExecuteRequest
-	(*v1.Operation)(nil),                  // 41: holdfast.v1.Operation
-	(*v1.OpenSessionRequest)(nil),         // 42: holdfast.v1.OpenSessionRequest
-	(*v1.RenewSessionRequest)(nil),        // 43: holdfast.v1.RenewSessionRequest
-	(*v1.CloseSessionRequest)(nil),        // 44: holdfast.v1.CloseSessionRequest
-	(*v1.RevokeGrantRequest)(nil),         // 45: holdfast.v1.RevokeGrantRequest
-	(*v1.RevokeSessionRequest)(nil),       // 46: holdfast.v1.RevokeSessionRequest
-	(*v1.SetPolicyRequest)(nil),           // 47: holdfast.v1.SetPolicyRequest
-	(*v1.RevokeTokenRequest)(nil),         // 48: holdfast.v1.RevokeTokenRequest
-	(*v1.RequestReleaseRequest)(nil),      // 49: holdfast.v1.RequestReleaseRequest
-	(*v1.ClearTombstoneRequest)(nil),      // 50: holdfast.v1.ClearTombstoneRequest
-	(*v1.FreezeRequest)(nil),              // 51: holdfast.v1.FreezeRequest
-	(*v1.ThawRequest)(nil),                // 52: holdfast.v1.ThawRequest
-	(*v1.EndGracePeriodRequest)(nil),      // 53: holdfast.v1.EndGracePeriodRequest
-	(*v1.Error)(nil),                      // 54: holdfast.v1.Error
-	(*v1.ExecuteResponse)(nil),            // 55: holdfast.v1.ExecuteResponse
-	(*v1.OperationResult)(nil),            // 56: holdfast.v1.OperationResult
-	(*v1.OpenSessionResponse)(nil),        // 57: holdfast.v1.OpenSessionResponse
-	(*v1.RenewSessionResponse)(nil),       // 58: holdfast.v1.RenewSessionResponse
-	(*v1.CloseSessionResponse)(nil),       // 59: holdfast.v1.CloseSessionResponse
-	(*v1.RevokeGrantResponse)(nil),        // 60: holdfast.v1.RevokeGrantResponse
-	(*v1.RevokeSessionResponse)(nil),      // 61: holdfast.v1.RevokeSessionResponse
-	(*v1.SetPolicyResponse)(nil),          // 62: holdfast.v1.SetPolicyResponse
-	(*v1.ApiToken)(nil),                   // 63: holdfast.v1.ApiToken
-	(*v1.RevokeTokenResponse)(nil),        // 64: holdfast.v1.RevokeTokenResponse
-	(*v1.RequestReleaseResponse)(nil),     // 65: holdfast.v1.RequestReleaseResponse
-	(*v1.ClearTombstoneResponse)(nil),     // 66: holdfast.v1.ClearTombstoneResponse
-	(*v1.FreezeResponse)(nil),             // 67: holdfast.v1.FreezeResponse
-	(*v1.ThawResponse)(nil),               // 68: holdfast.v1.ThawResponse
-	(*v1.EndGracePeriodResponse)(nil),     // 69: holdfast.v1.EndGracePeriodResponse
-	(*durationpb.Duration)(nil),           // 70: google.protobuf.Duration
-	(*v1.AcquireRequest)(nil),             // 71: holdfast.v1.AcquireRequest
-	(*v1.ConvertRequest)(nil),             // 72: holdfast.v1.ConvertRequest
-	(*v1.AcquireResponse)(nil),            // 73: holdfast.v1.AcquireResponse
-	(*v1.ConvertResponse)(nil),            // 74: holdfast.v1.ConvertResponse
-	(*v1.AddMemberRequest)(nil),           // 75: holdfast.v1.AddMemberRequest
-	(*v1.PromoteMemberRequest)(nil),       // 76: holdfast.v1.PromoteMemberRequest
-	(*v1.RemoveMemberRequest)(nil),        // 77: holdfast.v1.RemoveMemberRequest
-	(*v1.TransferLeadershipRequest)(nil),  // 78: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 79: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 80: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 81: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 82: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 83: holdfast.v1.MemberEncryption
+	(*ClearFindingsRequest)(nil),          // 25: holdfast.peer.v1.ClearFindingsRequest
+	(*ClearFindingsResponse)(nil),         // 26: holdfast.peer.v1.ClearFindingsResponse
+	(*ExamineResponse)(nil),               // 27: holdfast.peer.v1.ExamineResponse
+	(*LoadReport)(nil),                    // 28: holdfast.peer.v1.LoadReport
+	(*PrincipalLoad)(nil),                 // 29: holdfast.peer.v1.PrincipalLoad
+	(*DialResult)(nil),                    // 30: holdfast.peer.v1.DialResult
+	(*FileReport)(nil),                    // 31: holdfast.peer.v1.FileReport
+	(*StoreReport)(nil),                   // 32: holdfast.peer.v1.StoreReport
+	(*DiskReport)(nil),                    // 33: holdfast.peer.v1.DiskReport
+	(*Forecast)(nil),                      // 34: holdfast.peer.v1.Forecast
+	(*RemovedRequest)(nil),                // 35: holdfast.peer.v1.RemovedRequest
+	(*RemovedResponse)(nil),               // 36: holdfast.peer.v1.RemovedResponse
+	(*RecordAction)(nil),                  // 37: holdfast.peer.v1.RecordAction
+	(*ActionRecorded)(nil),                // 38: holdfast.peer.v1.ActionRecorded
+	(*v1.StandbyStatus)(nil),              // 39: holdfast.v1.StandbyStatus
+	(*v1.MemberHealth)(nil),               // 40: holdfast.v1.MemberHealth
+	(*v1.BackupStatus)(nil),               // 41: holdfast.v1.BackupStatus
+	(*v1.ExecuteRequest)(nil),             // 42: holdfast.v1.ExecuteRequest
+	(*v1.Operation)(nil),                  // 43: holdfast.v1.Operation
+	(*v1.OpenSessionRequest)(nil),         // 44: holdfast.v1.OpenSessionRequest
+	(*v1.RenewSessionRequest)(nil),        // 45: holdfast.v1.RenewSessionRequest
+	(*v1.CloseSessionRequest)(nil),        // 46: holdfast.v1.CloseSessionRequest
+	(*v1.RevokeGrantRequest)(nil),         // 47: holdfast.v1.RevokeGrantRequest
+	(*v1.RevokeSessionRequest)(nil),       // 48: holdfast.v1.RevokeSessionRequest
+	(*v1.SetPolicyRequest)(nil),           // 49: holdfast.v1.SetPolicyRequest
+	(*v1.RevokeTokenRequest)(nil),         // 50: holdfast.v1.RevokeTokenRequest
+	(*v1.RequestReleaseRequest)(nil),      // 51: holdfast.v1.RequestReleaseRequest
+	(*v1.ClearTombstoneRequest)(nil),      // 52: holdfast.v1.ClearTombstoneRequest
+	(*v1.FreezeRequest)(nil),              // 53: holdfast.v1.FreezeRequest
+	(*v1.ThawRequest)(nil),                // 54: holdfast.v1.ThawRequest
+	(*v1.EndGracePeriodRequest)(nil),      // 55: holdfast.v1.EndGracePeriodRequest
+	(*v1.Error)(nil),                      // 56: holdfast.v1.Error
+	(*v1.ExecuteResponse)(nil),            // 57: holdfast.v1.ExecuteResponse
+	(*v1.OperationResult)(nil),            // 58: holdfast.v1.OperationResult
+	(*v1.OpenSessionResponse)(nil),        // 59: holdfast.v1.OpenSessionResponse
+	(*v1.RenewSessionResponse)(nil),       // 60: holdfast.v1.RenewSessionResponse
+	(*v1.CloseSessionResponse)(nil),       // 61: holdfast.v1.CloseSessionResponse
+	(*v1.RevokeGrantResponse)(nil),        // 62: holdfast.v1.RevokeGrantResponse
+	(*v1.RevokeSessionResponse)(nil),      // 63: holdfast.v1.RevokeSessionResponse
+	(*v1.SetPolicyResponse)(nil),          // 64: holdfast.v1.SetPolicyResponse
+	(*v1.ApiToken)(nil),                   // 65: holdfast.v1.ApiToken
+	(*v1.RevokeTokenResponse)(nil),        // 66: holdfast.v1.RevokeTokenResponse
+	(*v1.RequestReleaseResponse)(nil),     // 67: holdfast.v1.RequestReleaseResponse
+	(*v1.ClearTombstoneResponse)(nil),     // 68: holdfast.v1.ClearTombstoneResponse
+	(*v1.FreezeResponse)(nil),             // 69: holdfast.v1.FreezeResponse
+	(*v1.ThawResponse)(nil),               // 70: holdfast.v1.ThawResponse
+	(*v1.EndGracePeriodResponse)(nil),     // 71: holdfast.v1.EndGracePeriodResponse
+	(*durationpb.Duration)(nil),           // 72: google.protobuf.Duration
+	(*v1.AcquireRequest)(nil),             // 73: holdfast.v1.AcquireRequest
+	(*v1.ConvertRequest)(nil),             // 74: holdfast.v1.ConvertRequest
+	(*v1.AcquireResponse)(nil),            // 75: holdfast.v1.AcquireResponse
+	(*v1.ConvertResponse)(nil),            // 76: holdfast.v1.ConvertResponse
+	(*v1.AddMemberRequest)(nil),           // 77: holdfast.v1.AddMemberRequest
+	(*v1.PromoteMemberRequest)(nil),       // 78: holdfast.v1.PromoteMemberRequest
+	(*v1.RemoveMemberRequest)(nil),        // 79: holdfast.v1.RemoveMemberRequest
+	(*v1.TransferLeadershipRequest)(nil),  // 80: holdfast.v1.TransferLeadershipRequest
+	(*v1.AddMemberResponse)(nil),          // 81: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 82: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 83: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 84: holdfast.v1.TransferLeadershipResponse
+	(*v1.MemberEncryption)(nil),           // 85: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
-	37, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
+	39, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
 	4,  // 1: holdfast.peer.v1.DescribeResponse.founders:type_name -> holdfast.peer.v1.Founder
-	38, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
-	39, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
+	40, // 2: holdfast.peer.v1.DescribeResponse.health:type_name -> holdfast.v1.MemberHealth
+	41, // 3: holdfast.peer.v1.DescribeResponse.backup:type_name -> holdfast.v1.BackupStatus
 	0,  // 4: holdfast.peer.v1.DescribeResponse.shutdown:type_name -> holdfast.peer.v1.Shutdown
 	5,  // 5: holdfast.peer.v1.Call.identity:type_name -> holdfast.peer.v1.Identity
-	40, // 6: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
-	41, // 7: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
-	42, // 8: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
-	43, // 9: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
-	44, // 10: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
-	45, // 11: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
-	46, // 12: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
+	42, // 6: holdfast.peer.v1.Call.execute:type_name -> holdfast.v1.ExecuteRequest
+	43, // 7: holdfast.peer.v1.Call.operation:type_name -> holdfast.v1.Operation
+	44, // 8: holdfast.peer.v1.Call.open_session:type_name -> holdfast.v1.OpenSessionRequest
+	45, // 9: holdfast.peer.v1.Call.renew_session:type_name -> holdfast.v1.RenewSessionRequest
+	46, // 10: holdfast.peer.v1.Call.close_session:type_name -> holdfast.v1.CloseSessionRequest
+	47, // 11: holdfast.peer.v1.Call.revoke_grant:type_name -> holdfast.v1.RevokeGrantRequest
+	48, // 12: holdfast.peer.v1.Call.revoke_session:type_name -> holdfast.v1.RevokeSessionRequest
 	9,  // 13: holdfast.peer.v1.Call.abandon:type_name -> holdfast.peer.v1.Abandon
-	47, // 14: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
+	49, // 14: holdfast.peer.v1.Call.set_policy:type_name -> holdfast.v1.SetPolicyRequest
 	8,  // 15: holdfast.peer.v1.Call.create_token:type_name -> holdfast.peer.v1.CreateToken
-	48, // 16: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
-	35, // 17: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
-	49, // 18: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
-	50, // 19: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
-	51, // 20: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
-	52, // 21: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
-	53, // 22: holdfast.peer.v1.Call.end_grace_period:type_name -> holdfast.v1.EndGracePeriodRequest
+	50, // 16: holdfast.peer.v1.Call.revoke_token:type_name -> holdfast.v1.RevokeTokenRequest
+	37, // 17: holdfast.peer.v1.Call.record_action:type_name -> holdfast.peer.v1.RecordAction
+	51, // 18: holdfast.peer.v1.Call.request_release:type_name -> holdfast.v1.RequestReleaseRequest
+	52, // 19: holdfast.peer.v1.Call.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneRequest
+	53, // 20: holdfast.peer.v1.Call.freeze:type_name -> holdfast.v1.FreezeRequest
+	54, // 21: holdfast.peer.v1.Call.thaw:type_name -> holdfast.v1.ThawRequest
+	55, // 22: holdfast.peer.v1.Call.end_grace_period:type_name -> holdfast.v1.EndGracePeriodRequest
 	7,  // 23: holdfast.peer.v1.Call.traces:type_name -> holdfast.peer.v1.TraceContext
-	54, // 24: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
-	55, // 25: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
-	56, // 26: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
-	57, // 27: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
-	58, // 28: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
-	59, // 29: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
-	60, // 30: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
-	61, // 31: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
-	62, // 32: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
-	63, // 33: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
-	64, // 34: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
-	36, // 35: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
-	65, // 36: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
-	66, // 37: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
-	67, // 38: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
-	68, // 39: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
-	69, // 40: holdfast.peer.v1.Reply.end_grace_period:type_name -> holdfast.v1.EndGracePeriodResponse
+	56, // 24: holdfast.peer.v1.Reply.error:type_name -> holdfast.v1.Error
+	57, // 25: holdfast.peer.v1.Reply.execute:type_name -> holdfast.v1.ExecuteResponse
+	58, // 26: holdfast.peer.v1.Reply.operation:type_name -> holdfast.v1.OperationResult
+	59, // 27: holdfast.peer.v1.Reply.open_session:type_name -> holdfast.v1.OpenSessionResponse
+	60, // 28: holdfast.peer.v1.Reply.renew_session:type_name -> holdfast.v1.RenewSessionResponse
+	61, // 29: holdfast.peer.v1.Reply.close_session:type_name -> holdfast.v1.CloseSessionResponse
+	62, // 30: holdfast.peer.v1.Reply.revoke_grant:type_name -> holdfast.v1.RevokeGrantResponse
+	63, // 31: holdfast.peer.v1.Reply.revoke_session:type_name -> holdfast.v1.RevokeSessionResponse
+	64, // 32: holdfast.peer.v1.Reply.set_policy:type_name -> holdfast.v1.SetPolicyResponse
+	65, // 33: holdfast.peer.v1.Reply.create_token:type_name -> holdfast.v1.ApiToken
+	66, // 34: holdfast.peer.v1.Reply.revoke_token:type_name -> holdfast.v1.RevokeTokenResponse
+	38, // 35: holdfast.peer.v1.Reply.record_action:type_name -> holdfast.peer.v1.ActionRecorded
+	67, // 36: holdfast.peer.v1.Reply.request_release:type_name -> holdfast.v1.RequestReleaseResponse
+	68, // 37: holdfast.peer.v1.Reply.clear_tombstone:type_name -> holdfast.v1.ClearTombstoneResponse
+	69, // 38: holdfast.peer.v1.Reply.freeze:type_name -> holdfast.v1.FreezeResponse
+	70, // 39: holdfast.peer.v1.Reply.thaw:type_name -> holdfast.v1.ThawResponse
+	71, // 40: holdfast.peer.v1.Reply.end_grace_period:type_name -> holdfast.v1.EndGracePeriodResponse
 	6,  // 41: holdfast.peer.v1.ForwardRequest.calls:type_name -> holdfast.peer.v1.Call
-	70, // 42: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
+	72, // 42: holdfast.peer.v1.ForwardRequest.delay:type_name -> google.protobuf.Duration
 	10, // 43: holdfast.peer.v1.ForwardResponse.replies:type_name -> holdfast.peer.v1.Reply
 	5,  // 44: holdfast.peer.v1.AwaitRequest.identity:type_name -> holdfast.peer.v1.Identity
-	71, // 45: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
-	72, // 46: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
+	73, // 45: holdfast.peer.v1.AwaitRequest.acquire:type_name -> holdfast.v1.AcquireRequest
+	74, // 46: holdfast.peer.v1.AwaitRequest.convert:type_name -> holdfast.v1.ConvertRequest
 	7,  // 47: holdfast.peer.v1.AwaitRequest.traces:type_name -> holdfast.peer.v1.TraceContext
-	70, // 48: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
-	54, // 49: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
-	73, // 50: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
-	74, // 51: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
+	72, // 48: holdfast.peer.v1.AwaitRequest.delay:type_name -> google.protobuf.Duration
+	56, // 49: holdfast.peer.v1.AwaitResponse.error:type_name -> holdfast.v1.Error
+	75, // 50: holdfast.peer.v1.AwaitResponse.acquire:type_name -> holdfast.v1.AcquireResponse
+	76, // 51: holdfast.peer.v1.AwaitResponse.convert:type_name -> holdfast.v1.ConvertResponse
 	5,  // 52: holdfast.peer.v1.AdminRequest.identity:type_name -> holdfast.peer.v1.Identity
-	75, // 53: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
-	76, // 54: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
-	77, // 55: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
-	78, // 56: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
-	75, // 57: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	54, // 58: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	79, // 59: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	80, // 60: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	81, // 61: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	82, // 62: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	77, // 53: holdfast.peer.v1.AdminRequest.add_member:type_name -> holdfast.v1.AddMemberRequest
+	78, // 54: holdfast.peer.v1.AdminRequest.promote_member:type_name -> holdfast.v1.PromoteMemberRequest
+	79, // 55: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
+	80, // 56: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
+	77, // 57: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
+	56, // 58: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	81, // 59: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	82, // 60: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	83, // 61: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	84, // 62: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
 	19, // 63: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
 	19, // 64: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	83, // 65: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	28, // 66: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
-	29, // 67: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
-	30, // 68: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
-	31, // 69: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
-	32, // 70: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
-	70, // 71: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
-	26, // 72: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
-	70, // 73: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
-	27, // 74: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
+	85, // 65: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	30, // 66: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	31, // 67: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	32, // 68: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	33, // 69: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	34, // 70: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	72, // 71: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	28, // 72: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
+	72, // 73: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
+	29, // 74: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
 	1,  // 75: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
 	1,  // 76: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
-	70, // 77: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
-	70, // 78: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	72, // 77: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	72, // 78: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
 	2,  // 79: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
 	11, // 80: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
 	13, // 81: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
 	15, // 82: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
 	17, // 83: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
 	20, // 84: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	33, // 85: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	35, // 85: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
 	22, // 86: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
 	24, // 87: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
-	3,  // 88: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	12, // 89: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	14, // 90: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	16, // 91: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	18, // 92: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	21, // 93: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	34, // 94: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	23, // 95: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	25, // 96: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
-	88, // [88:97] is the sub-list for method output_type
-	79, // [79:88] is the sub-list for method input_type
+	25, // 88: holdfast.peer.v1.PeerService.ClearFindings:input_type -> holdfast.peer.v1.ClearFindingsRequest
+	3,  // 89: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	12, // 90: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	14, // 91: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	16, // 92: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	18, // 93: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	21, // 94: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	36, // 95: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	23, // 96: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	27, // 97: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	26, // 98: holdfast.peer.v1.PeerService.ClearFindings:output_type -> holdfast.peer.v1.ClearFindingsResponse
+	89, // [89:99] is the sub-list for method output_type
+	79, // [79:89] is the sub-list for method input_type
 	79, // [79:79] is the sub-list for extension type_name
 	79, // [79:79] is the sub-list for extension extendee
 	0,  // [0:79] is the sub-list for field type_name
@@ -3831,7 +3932,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_peer_v1_peer_proto_rawDesc), len(file_holdfast_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   35,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

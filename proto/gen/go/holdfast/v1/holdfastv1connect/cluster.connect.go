@@ -59,6 +59,9 @@ const (
 	// ClusterServicePromoteStandbyProcedure is the fully-qualified name of the ClusterService's
 	// PromoteStandby RPC.
 	ClusterServicePromoteStandbyProcedure = "/holdfast.v1.ClusterService/PromoteStandby"
+	// ClusterServiceClearRollbackProcedure is the fully-qualified name of the ClusterService's
+	// ClearRollback RPC.
+	ClusterServiceClearRollbackProcedure = "/holdfast.v1.ClusterService/ClearRollback"
 )
 
 // ClusterServiceClient is a client for the holdfast.v1.ClusterService service.
@@ -92,6 +95,9 @@ type ClusterServiceClient interface {
 	// sessions (HF-25.4). Only a standby accepts it. It returns once the standbys have agreed; poll
 	// `GetStatus` for the result. A refusal is an INVALID_ARGUMENT without a field.
 	PromoteStandby(context.Context, *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error)
+	// ClearRollback makes all members stop reporting the rollbacks that they have found so far (HF-10.13). It
+	// requires the `operate` action.
+	ClearRollback(context.Context, *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error)
 }
 
 // NewClusterServiceClient constructs a client for the holdfast.v1.ClusterService service. By
@@ -159,6 +165,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("PromoteStandby")),
 			connect.WithClientOptions(opts...),
 		),
+		clearRollback: connect.NewClient[v1.ClearRollbackRequest, v1.ClearRollbackResponse](
+			httpClient,
+			baseURL+ClusterServiceClearRollbackProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ClearRollback")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -173,6 +185,7 @@ type clusterServiceClient struct {
 	transferLeadership *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
 	endGracePeriod     *connect.Client[v1.EndGracePeriodRequest, v1.EndGracePeriodResponse]
 	promoteStandby     *connect.Client[v1.PromoteStandbyRequest, v1.PromoteStandbyResponse]
+	clearRollback      *connect.Client[v1.ClearRollbackRequest, v1.ClearRollbackResponse]
 }
 
 // GetStatus calls holdfast.v1.ClusterService.GetStatus.
@@ -256,6 +269,15 @@ func (c *clusterServiceClient) PromoteStandby(ctx context.Context, req *v1.Promo
 	return nil, err
 }
 
+// ClearRollback calls holdfast.v1.ClusterService.ClearRollback.
+func (c *clusterServiceClient) ClearRollback(ctx context.Context, req *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error) {
+	response, err := c.clearRollback.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // ClusterServiceHandler is an implementation of the holdfast.v1.ClusterService service.
 type ClusterServiceHandler interface {
 	// GetStatus returns the responding node's view of the cluster. It does not require a quorum.
@@ -287,6 +309,9 @@ type ClusterServiceHandler interface {
 	// sessions (HF-25.4). Only a standby accepts it. It returns once the standbys have agreed; poll
 	// `GetStatus` for the result. A refusal is an INVALID_ARGUMENT without a field.
 	PromoteStandby(context.Context, *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error)
+	// ClearRollback makes all members stop reporting the rollbacks that they have found so far (HF-10.13). It
+	// requires the `operate` action.
+	ClearRollback(context.Context, *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error)
 }
 
 // NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -350,6 +375,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("PromoteStandby")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceClearRollbackHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceClearRollbackProcedure,
+		svc.ClearRollback,
+		connect.WithSchema(clusterServiceMethods.ByName("ClearRollback")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClusterServiceGetStatusProcedure:
@@ -370,6 +401,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceEndGracePeriodHandler.ServeHTTP(w, r)
 		case ClusterServicePromoteStandbyProcedure:
 			clusterServicePromoteStandbyHandler.ServeHTTP(w, r)
+		case ClusterServiceClearRollbackProcedure:
+			clusterServiceClearRollbackHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -413,4 +446,8 @@ func (UnimplementedClusterServiceHandler) EndGracePeriod(context.Context, *v1.En
 
 func (UnimplementedClusterServiceHandler) PromoteStandby(context.Context, *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.PromoteStandby is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ClearRollback(context.Context, *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.ClearRollback is not implemented"))
 }

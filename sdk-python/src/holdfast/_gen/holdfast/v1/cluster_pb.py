@@ -746,7 +746,7 @@ class Member(Message[_MemberFields]):
         health: MemberHealth | None
         clock_offset: Duration | None
 
-_MemberHealthFields: TypeAlias = Literal["uptime", "disk_size_bytes", "disk_available_bytes", "disk_write_latency", "memory_usage", "certificate_expire_time", "ca_expire_time", "tls_reload_failed", "insecure", "overloaded"]
+_MemberHealthFields: TypeAlias = Literal["uptime", "disk_size_bytes", "disk_available_bytes", "disk_write_latency", "memory_usage", "certificate_expire_time", "ca_expire_time", "tls_reload_failed", "insecure", "overloaded", "rollbacks"]
 
 class MemberHealth(Message[_MemberHealthFields]):
     """
@@ -818,9 +818,15 @@ class MemberHealth(Message[_MemberHealthFields]):
             ```proto
             bool overloaded = 10;
             ```
+        rollbacks:
+            Rollbacks that the node has found and no operator has cleared, oldest first (HF-10.13).
+
+            ```proto
+            repeated holdfast.v1.RollbackFinding rollbacks = 40;
+            ```
     """
 
-    __slots__ = ("uptime", "disk_size_bytes", "disk_available_bytes", "disk_write_latency", "memory_usage", "certificate_expire_time", "ca_expire_time", "tls_reload_failed", "insecure", "overloaded")
+    __slots__ = ("uptime", "disk_size_bytes", "disk_available_bytes", "disk_write_latency", "memory_usage", "certificate_expire_time", "ca_expire_time", "tls_reload_failed", "insecure", "overloaded", "rollbacks")
 
     if TYPE_CHECKING:
 
@@ -837,6 +843,7 @@ class MemberHealth(Message[_MemberHealthFields]):
             tls_reload_failed: bool = False,
             insecure: bool = False,
             overloaded: bool = False,
+            rollbacks: list[RollbackFinding] | None = None,
         ) -> None:
             pass
 
@@ -850,6 +857,115 @@ class MemberHealth(Message[_MemberHealthFields]):
         tls_reload_failed: bool
         insecure: bool
         overloaded: bool
+        rollbacks: list[RollbackFinding]
+
+_RollbackFindingFields: TypeAlias = Literal["time", "source", "detail"]
+
+class RollbackFinding(Message[_RollbackFindingFields]):
+    """
+    RollbackFinding is evidence that a node or its cluster went back to older data.
+
+    ```proto
+    message holdfast.v1.RollbackFinding
+    ```
+
+    Attributes:
+        time:
+            When the node found the evidence, by its own clock.
+
+            ```proto
+            optional google.protobuf.Timestamp time = 1;
+            ```
+        source:
+            Where the evidence came from, such as `peer`, `log` or `backup store`.
+
+            ```proto
+            string source = 2;
+            ```
+        detail:
+            Description for an operator.
+
+            ```proto
+            string detail = 3;
+            ```
+    """
+
+    __slots__ = ("time", "source", "detail")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            time: Timestamp | None = None,
+            source: str = "",
+            detail: str = "",
+        ) -> None:
+            pass
+
+        time: Timestamp | None
+        source: str
+        detail: str
+
+_ClearRollbackRequestFields: TypeAlias = NoReturn
+
+class ClearRollbackRequest(Message[_ClearRollbackRequestFields]):
+    """
+    ClearRollbackRequest has no parameters.
+
+    ```proto
+    message holdfast.v1.ClearRollbackRequest
+    ```
+    """
+
+    __slots__ = ()
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+        ) -> None:
+            pass
+
+_ClearRollbackResponseFields: TypeAlias = Literal["cleared", "failed_node_ids"]
+
+class ClearRollbackResponse(Message[_ClearRollbackResponseFields]):
+    """
+    ClearRollbackResponse describes what was cleared.
+
+    ```proto
+    message holdfast.v1.ClearRollbackResponse
+    ```
+
+    Attributes:
+        cleared:
+            Number of findings that were cleared, over all members.
+
+            ```proto
+            uint32 cleared = 1;
+            ```
+        failed_node_ids:
+            IDs of the members that did not confirm, and may keep their findings.
+
+            ```proto
+            repeated string failed_node_ids = 2;
+            ```
+    """
+
+    __slots__ = ("cleared", "failed_node_ids")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            cleared: int = 0,
+            failed_node_ids: list[str] | None = None,
+        ) -> None:
+            pass
+
+        cleared: int
+        failed_node_ids: list[str]
 
 _AddMemberRequestFields: TypeAlias = Literal["node_id", "peer_address"]
 
@@ -1414,7 +1530,7 @@ class MemberKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xd7\x06\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08promoted\x18\x19 \x01(\x08R\x08promoted\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted\x12B\n\x0fgrace_remaining\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\x0egraceRemaining\x128\n\x0bgrace_cause\x18< \x01(\x0e2\x17.holdfast.v1.GraceCauseR\ngraceCause\x128\n\ntoken_lead\x18= \x01(\x0b2\x19.google.protobuf.DurationR\ttokenLead\x121\n\x06backup\x18( \x01(\x0b2\x19.holdfast.v1.BackupStatusR\x06backup"\x17\n\x15EndGracePeriodRequest"M\n\x16EndGracePeriodResponse\x123\n\x07skipped\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x07skipped"\xb5\x03\n\x0cBackupStatus\x12\x14\n\x05store\x18\x01 \x01(\tR\x05store\x125\n\x08interval\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x08interval\x12D\n\x10last_backup_time\x18\x03 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0elastBackupTime\x12A\n\x0flast_backup_age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\rlastBackupAge\x12*\n\x11last_backup_index\x18\x05 \x01(\x04R\x0flastBackupIndex\x12*\n\x11last_backup_bytes\x18\x06 \x01(\x04R\x0flastBackupBytes\x12%\n\x0earchived_index\x18\x07 \x01(\x04R\rarchivedIndex\x12:\n\x0barchive_lag\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\narchiveLag\x12\x14\n\x05error\x18\t \x01(\tR\x05error"\x11\n\x0fDiagnoseRequest"\xaa\x01\n\x10DiagnoseResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07healthy\x18\x03 \x01(\x08R\x07healthy\x120\n\x08findings\x18\x04 \x03(\x0b2\x14.holdfast.v1.FindingR\x08findings"\x8b\x01\n\x07Finding\x12\x14\n\x05check\x18\x01 \x01(\tR\x05check\x128\n\x08severity\x18\x02 \x01(\x0e2\x1c.holdfast.v1.FindingSeverityR\x08severity\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xbc\x04\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag\x124\n\x07standby\x18\x19 \x01(\x0b2\x1a.holdfast.v1.StandbyStatusR\x07standby\x12+\n\x04kind\x18\t \x01(\x0e2\x17.holdfast.v1.MemberKindR\x04kind\x12\x12\n\x04zone\x18\n \x01(\tR\x04zone\x12%\n\x0eserver_version\x18\x0b \x01(\tR\rserverVersion\x122\n\x15max_semantics_version\x18\x0c \x01(\rR\x13maxSemanticsVersion\x121\n\x06health\x18\r \x01(\x0b2\x19.holdfast.v1.MemberHealthR\x06health\x12<\n\x0cclock_offset\x18< \x01(\x0b2\x19.google.protobuf.DurationR\x0bclockOffset"\x85\x04\n\x0cMemberHealth\x121\n\x06uptime\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12&\n\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n\x14disk_available_bytes\x18\x03 \x01(\x04R\x12diskAvailableBytes\x12G\n\x12disk_write_latency\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x10diskWriteLatency\x12!\n\x0cmemory_usage\x18\x05 \x01(\x01R\x0bmemoryUsage\x12R\n\x17certificate_expire_time\x18\x06 \x01(\x0b2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n\x0eca_expire_time\x18\x07 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0ccaExpireTime\x12*\n\x11tls_reload_failed\x18\x08 \x01(\x08R\x0ftlsReloadFailed\x12\x1a\n\x08insecure\x18\t \x01(\x08R\x08insecure\x12\x1e\n\noverloaded\x18\n \x01(\x08R\noverloaded"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId"\x83\x01\n\rStandbyStatus\x12+\n\x03lag\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12\x1c\n\tpromoting\x18\x02 \x01(\x08R\tpromoting\x12\'\n\x0fpromotion_error\x18\x03 \x01(\tR\x0epromotionError"\xa7\x01\n\x15PromoteStandbyRequest\x12/\n\x05grace\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x05grace\x12\x14\n\x05force\x18\x02 \x01(\x08R\x05force\x12\x18\n\x07exclude\x18\x03 \x03(\tR\x07exclude\x12\x14\n\x05epoch\x18\x04 \x01(\rR\x05epoch\x12\x17\n\x07dry_run\x18\x05 \x01(\x08R\x06dryRun"\xf8\x01\n\x16PromoteStandbyResponse\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12%\n\x0eprevious_epoch\x18\x02 \x01(\rR\rpreviousEpoch\x12\x14\n\x05index\x18\x03 \x01(\x04R\x05index\x12+\n\x03lag\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12:\n\x0blongest_ttl\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\nlongestTtl\x12\x1f\n\x0bstandby_ids\x18\x06 \x03(\tR\nstandbyIds*\xc1\x01\n\x0fFindingSeverity\x12 \n\x1cFINDING_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n\x13FINDING_SEVERITY_OK\x10\x01\x12\x19\n\x15FINDING_SEVERITY_NOTE\x10\x02\x12\x1c\n\x18FINDING_SEVERITY_WARNING\x10\x03\x12\x1c\n\x18FINDING_SEVERITY_FAILURE\x10\x04\x12\x1c\n\x18FINDING_SEVERITY_UNKNOWN\x10\x05*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x03*t\n\nMemberKind\x12\x1b\n\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n\x13MEMBER_KIND_STANDBY\x10\x032\x8d\x06\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n\x08Diagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponse\x12Y\n\x0eEndGracePeriod\x12".holdfast.v1.EndGracePeriodRequest\x1a#.holdfast.v1.EndGracePeriodResponse\x12Y\n\x0ePromoteStandby\x12".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x19holdfast/v1/cluster.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17holdfast/v1/types.proto"\x12\n\x10GetStatusRequest"\xd7\x06\n\x11GetStatusResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x1b\n\tleader_id\x18\x03 \x01(\tR\x08leaderId\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x07members\x18\x05 \x03(\x0b2\x13.holdfast.v1.MemberR\x07members\x12(\n\x05stamp\x18\x06 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1d\n\nstate_hash\x18\x07 \x01(\tR\tstateHash\x12+\n\x11semantics_version\x18\x08 \x01(\rR\x10semanticsVersion\x12\x1a\n\x08sessions\x18\t \x01(\x04R\x08sessions\x12\x16\n\x06grants\x18\n \x01(\x04R\x06grants\x12\x18\n\x07waiting\x18\x0b \x01(\x04R\x07waiting\x12%\n\x0eserver_version\x18\x0c \x01(\tR\rserverVersion\x121\n\x06uptime\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12\x18\n\x07healthy\x18\x0e \x01(\x08R\x07healthy\x12\x1f\n\x0bmemory_full\x18\x0f \x01(\x08R\nmemoryFull\x12\x1a\n\x08insecure\x18\x10 \x01(\x08R\x08insecure\x12\x1a\n\x08promoted\x18\x19 \x01(\x08R\x08promoted\x12\x1a\n\x08redacted\x18\x14 \x01(\x08R\x08redacted\x12B\n\x0fgrace_remaining\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\x0egraceRemaining\x128\n\x0bgrace_cause\x18< \x01(\x0e2\x17.holdfast.v1.GraceCauseR\ngraceCause\x128\n\ntoken_lead\x18= \x01(\x0b2\x19.google.protobuf.DurationR\ttokenLead\x121\n\x06backup\x18( \x01(\x0b2\x19.holdfast.v1.BackupStatusR\x06backup"\x17\n\x15EndGracePeriodRequest"M\n\x16EndGracePeriodResponse\x123\n\x07skipped\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x07skipped"\xb5\x03\n\x0cBackupStatus\x12\x14\n\x05store\x18\x01 \x01(\tR\x05store\x125\n\x08interval\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x08interval\x12D\n\x10last_backup_time\x18\x03 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0elastBackupTime\x12A\n\x0flast_backup_age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\rlastBackupAge\x12*\n\x11last_backup_index\x18\x05 \x01(\x04R\x0flastBackupIndex\x12*\n\x11last_backup_bytes\x18\x06 \x01(\x04R\x0flastBackupBytes\x12%\n\x0earchived_index\x18\x07 \x01(\x04R\rarchivedIndex\x12:\n\x0barchive_lag\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\narchiveLag\x12\x14\n\x05error\x18\t \x01(\tR\x05error"\x11\n\x0fDiagnoseRequest"\xaa\x01\n\x10DiagnoseResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12\x17\n\x07node_id\x18\x02 \x01(\tR\x06nodeId\x12\x18\n\x07healthy\x18\x03 \x01(\x08R\x07healthy\x120\n\x08findings\x18\x04 \x03(\x0b2\x14.holdfast.v1.FindingR\x08findings"\x8b\x01\n\x07Finding\x12\x14\n\x05check\x18\x01 \x01(\tR\x05check\x128\n\x08severity\x18\x02 \x01(\x0e2\x1c.holdfast.v1.FindingSeverityR\x08severity\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy"3\n\x12AwaitLeaderRequest\x12\x1d\n\nafter_term\x18\x01 \x01(\x04R\tafterTerm"H\n\x13AwaitLeaderResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xbc\x04\n\x06Member\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress\x12\x1d\n\nclient_url\x18\x03 \x01(\tR\tclientUrl\x12+\n\x04role\x18\x04 \x01(\x0e2\x17.holdfast.v1.MemberRoleR\x04role\x12\x1c\n\treachable\x18\x05 \x01(\x08R\treachable\x12#\n\rapplied_index\x18\x06 \x01(\x04R\x0cappliedIndex\x12\x12\n\x04name\x18\x07 \x01(\tR\x04name\x12\x10\n\x03lag\x18\x08 \x01(\x04R\x03lag\x124\n\x07standby\x18\x19 \x01(\x0b2\x1a.holdfast.v1.StandbyStatusR\x07standby\x12+\n\x04kind\x18\t \x01(\x0e2\x17.holdfast.v1.MemberKindR\x04kind\x12\x12\n\x04zone\x18\n \x01(\tR\x04zone\x12%\n\x0eserver_version\x18\x0b \x01(\tR\rserverVersion\x122\n\x15max_semantics_version\x18\x0c \x01(\rR\x13maxSemanticsVersion\x121\n\x06health\x18\r \x01(\x0b2\x19.holdfast.v1.MemberHealthR\x06health\x12<\n\x0cclock_offset\x18< \x01(\x0b2\x19.google.protobuf.DurationR\x0bclockOffset"\xc1\x04\n\x0cMemberHealth\x121\n\x06uptime\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x06uptime\x12&\n\x0fdisk_size_bytes\x18\x02 \x01(\x04R\rdiskSizeBytes\x120\n\x14disk_available_bytes\x18\x03 \x01(\x04R\x12diskAvailableBytes\x12G\n\x12disk_write_latency\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x10diskWriteLatency\x12!\n\x0cmemory_usage\x18\x05 \x01(\x01R\x0bmemoryUsage\x12R\n\x17certificate_expire_time\x18\x06 \x01(\x0b2\x1a.google.protobuf.TimestampR\x15certificateExpireTime\x12@\n\x0eca_expire_time\x18\x07 \x01(\x0b2\x1a.google.protobuf.TimestampR\x0ccaExpireTime\x12*\n\x11tls_reload_failed\x18\x08 \x01(\x08R\x0ftlsReloadFailed\x12\x1a\n\x08insecure\x18\t \x01(\x08R\x08insecure\x12\x1e\n\noverloaded\x18\n \x01(\x08R\noverloaded\x12:\n\trollbacks\x18( \x03(\x0b2\x1c.holdfast.v1.RollbackFindingR\trollbacks"q\n\x0fRollbackFinding\x12.\n\x04time\x18\x01 \x01(\x0b2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n\x06detail\x18\x03 \x01(\tR\x06detail"\x16\n\x14ClearRollbackRequest"Y\n\x15ClearRollbackResponse\x12\x18\n\x07cleared\x18\x01 \x01(\rR\x07cleared\x12&\n\x0ffailed_node_ids\x18\x02 \x03(\tR\rfailedNodeIds"N\n\x10AddMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12!\n\x0cpeer_address\x18\x02 \x01(\tR\x0bpeerAddress"F\n\x11AddMemberResponse\x121\n\x07cluster\x18\x01 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"/\n\x14PromoteMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x17\n\x15PromoteMemberResponse".\n\x13RemoveMemberRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"\x16\n\x14RemoveMemberResponse"4\n\x19TransferLeadershipRequest\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId"9\n\x1aTransferLeadershipResponse\x12\x1b\n\tleader_id\x18\x01 \x01(\tR\x08leaderId"\x83\x01\n\rStandbyStatus\x12+\n\x03lag\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12\x1c\n\tpromoting\x18\x02 \x01(\x08R\tpromoting\x12\'\n\x0fpromotion_error\x18\x03 \x01(\tR\x0epromotionError"\xa7\x01\n\x15PromoteStandbyRequest\x12/\n\x05grace\x18\x01 \x01(\x0b2\x19.google.protobuf.DurationR\x05grace\x12\x14\n\x05force\x18\x02 \x01(\x08R\x05force\x12\x18\n\x07exclude\x18\x03 \x03(\tR\x07exclude\x12\x14\n\x05epoch\x18\x04 \x01(\rR\x05epoch\x12\x17\n\x07dry_run\x18\x05 \x01(\x08R\x06dryRun"\xf8\x01\n\x16PromoteStandbyResponse\x12\x17\n\x07node_id\x18\x01 \x01(\tR\x06nodeId\x12%\n\x0eprevious_epoch\x18\x02 \x01(\rR\rpreviousEpoch\x12\x14\n\x05index\x18\x03 \x01(\x04R\x05index\x12+\n\x03lag\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03lag\x12:\n\x0blongest_ttl\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\nlongestTtl\x12\x1f\n\x0bstandby_ids\x18\x06 \x03(\tR\nstandbyIds*\xc1\x01\n\x0fFindingSeverity\x12 \n\x1cFINDING_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n\x13FINDING_SEVERITY_OK\x10\x01\x12\x19\n\x15FINDING_SEVERITY_NOTE\x10\x02\x12\x1c\n\x18FINDING_SEVERITY_WARNING\x10\x03\x12\x1c\n\x18FINDING_SEVERITY_FAILURE\x10\x04\x12\x1c\n\x18FINDING_SEVERITY_UNKNOWN\x10\x05*t\n\nMemberRole\x12\x1b\n\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x16\n\x12MEMBER_ROLE_LEADER\x10\x01\x12\x18\n\x14MEMBER_ROLE_FOLLOWER\x10\x02\x12\x17\n\x13MEMBER_ROLE_LEARNER\x10\x03*t\n\nMemberKind\x12\x1b\n\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n\x13MEMBER_KIND_STANDBY\x10\x032\xe5\x06\n\x0eClusterService\x12J\n\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n\x08Diagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n\x0bAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a".holdfast.v1.PromoteMemberResponse\x12S\n\x0cRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a\'.holdfast.v1.TransferLeadershipResponse\x12Y\n\x0eEndGracePeriod\x12".holdfast.v1.EndGracePeriodRequest\x1a#.holdfast.v1.EndGracePeriodResponse\x12Y\n\x0ePromoteStandby\x12".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponse\x12V\n\rClearRollback\x12!.holdfast.v1.ClearRollbackRequest\x1a".holdfast.v1.ClearRollbackResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         timestamp_pb.desc(),
@@ -1433,6 +1549,9 @@ _DESC = file_desc(
         "AwaitLeaderResponse": AwaitLeaderResponse,
         "Member": Member,
         "MemberHealth": MemberHealth,
+        "RollbackFinding": RollbackFinding,
+        "ClearRollbackRequest": ClearRollbackRequest,
+        "ClearRollbackResponse": ClearRollbackResponse,
         "AddMemberRequest": AddMemberRequest,
         "AddMemberResponse": AddMemberResponse,
         "PromoteMemberRequest": PromoteMemberRequest,

@@ -53,6 +53,9 @@ const (
 	PeerServiceEncryptionKeysProcedure = "/holdfast.peer.v1.PeerService/EncryptionKeys"
 	// PeerServiceExamineProcedure is the fully-qualified name of the PeerService's Examine RPC.
 	PeerServiceExamineProcedure = "/holdfast.peer.v1.PeerService/Examine"
+	// PeerServiceClearFindingsProcedure is the fully-qualified name of the PeerService's ClearFindings
+	// RPC.
+	PeerServiceClearFindingsProcedure = "/holdfast.peer.v1.PeerService/ClearFindings"
 )
 
 // PeerServiceClient is a client for the holdfast.peer.v1.PeerService service.
@@ -81,6 +84,8 @@ type PeerServiceClient interface {
 	// Examine makes the node test its connections, files and backup store for ClusterService.Diagnose
 	// (HF-26.9).
 	Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error)
+	// ClearFindings clears the node's rollback findings for ClusterService.ClearRollback (HF-10.13).
+	ClearFindings(context.Context, *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error)
 }
 
 // NewPeerServiceClient constructs a client for the holdfast.peer.v1.PeerService service. By
@@ -148,6 +153,12 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("Examine")),
 			connect.WithClientOptions(opts...),
 		),
+		clearFindings: connect.NewClient[v1.ClearFindingsRequest, v1.ClearFindingsResponse](
+			httpClient,
+			baseURL+PeerServiceClearFindingsProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("ClearFindings")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -162,6 +173,7 @@ type peerServiceClient struct {
 	removed        *connect.Client[v1.RemovedRequest, v1.RemovedResponse]
 	encryptionKeys *connect.Client[v1.EncryptionKeysRequest, v1.EncryptionKeysResponse]
 	examine        *connect.Client[v1.ExamineRequest, v1.ExamineResponse]
+	clearFindings  *connect.Client[v1.ClearFindingsRequest, v1.ClearFindingsResponse]
 }
 
 // Describe calls holdfast.peer.v1.PeerService.Describe.
@@ -245,6 +257,15 @@ func (c *peerServiceClient) Examine(ctx context.Context, req *v1.ExamineRequest)
 	return nil, err
 }
 
+// ClearFindings calls holdfast.peer.v1.PeerService.ClearFindings.
+func (c *peerServiceClient) ClearFindings(ctx context.Context, req *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error) {
+	response, err := c.clearFindings.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // PeerServiceHandler is an implementation of the holdfast.peer.v1.PeerService service.
 type PeerServiceHandler interface {
 	// Describe returns the node's identity, addresses and replication progress. Nodes use it for
@@ -271,6 +292,8 @@ type PeerServiceHandler interface {
 	// Examine makes the node test its connections, files and backup store for ClusterService.Diagnose
 	// (HF-26.9).
 	Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error)
+	// ClearFindings clears the node's rollback findings for ClusterService.ClearRollback (HF-10.13).
+	ClearFindings(context.Context, *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error)
 }
 
 // NewPeerServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -334,6 +357,12 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("Examine")),
 		connect.WithHandlerOptions(opts...),
 	)
+	peerServiceClearFindingsHandler := connect.NewUnaryHandlerSimple(
+		PeerServiceClearFindingsProcedure,
+		svc.ClearFindings,
+		connect.WithSchema(peerServiceMethods.ByName("ClearFindings")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.peer.v1.PeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case PeerServiceDescribeProcedure:
@@ -354,6 +383,8 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceEncryptionKeysHandler.ServeHTTP(w, r)
 		case PeerServiceExamineProcedure:
 			peerServiceExamineHandler.ServeHTTP(w, r)
+		case PeerServiceClearFindingsProcedure:
+			peerServiceClearFindingsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -397,4 +428,8 @@ func (UnimplementedPeerServiceHandler) EncryptionKeys(context.Context, *v1.Encry
 
 func (UnimplementedPeerServiceHandler) Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Examine is not implemented"))
+}
+
+func (UnimplementedPeerServiceHandler) ClearFindings(context.Context, *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.ClearFindings is not implemented"))
 }
