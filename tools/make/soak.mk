@@ -2,7 +2,7 @@
 
 SOAK_TESTS := crash expiry-latency sim sim-leaders chaos-failpoints chaos-power chaos-leaders leader-stability bit-flips
 LONG_TEST  := go -C server test -count=1 -v -timeout 0
-CHAOS      := bin/holdfast-chaos run --visualization-dir .cache/chaos
+CHAOS      := bin/holdfast-chaos run --server bin/holdfast-clockshift --visualization-dir .cache/chaos
 
 ROUNDS ?= 200
 LEASES ?= 30
@@ -32,6 +32,7 @@ sim-leaders:
 # Some faults require root, strace and iptables-legacy. The report lists those that were unavailable.
 .PHONY: chaos-build
 chaos-build: build
+	go -C server build -tags clockshift -o $(ROOT)/bin/holdfast-clockshift ./cmd/holdfast
 	go -C server/test build -o $(ROOT)/bin/ ./cmd/holdfast-chaos
 
 .PHONY: failpoints-build
@@ -43,6 +44,7 @@ failpoints-build: console-build
 chaos-quick: chaos-build
 	$(CHAOS) --minutes 1 --seed 1 --faults kill-leader,kill-all,pause-leader,pause-client,partition,partition-one-way,responses-lost,key-rotation,certificate-rotation
 	$(CHAOS) --minutes 1 --faults kill-follower,transfer-storm,power-loss-all,disk-error,disk-stall,network-loss,requests-duplicated,key-rotation-crash
+	$(CHAOS) --minutes 0 --seed 1 --nodes 3 --round 20s --faults reverted-into-quorum,reverted-all,reverted-behind-archive,clock-jump,clock-jump-all
 
 # Crash a node at each failpoint, TIMES times.
 .PHONY: chaos-failpoints

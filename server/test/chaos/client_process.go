@@ -2,10 +2,12 @@ package chaos
 
 import (
 	"encoding/gob"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -107,6 +109,14 @@ func (r *round) replaceClient(c *clientProcess) error {
 	<-c.done
 	r.hideClient(c)
 	return r.startClient(fmt.Sprintf("c%d", len(r.clients)+1))
+}
+
+// replaceClients replaces all running clients.
+func (r *round) replaceClients() (err error) {
+	for _, c := range slices.Clone(r.clients[len(r.clients)-numClients:]) {
+		err = errors.Join(err, r.replaceClient(c))
+	}
+	return err
 }
 
 // hideClient moves a client to the front, which keeps its history but hides it from pickClient.

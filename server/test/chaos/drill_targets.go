@@ -98,7 +98,7 @@ func (d *drill) measureRunbook(ctx context.Context, r *round, f fault, limit flo
 	elapsed, err := d.runRunbook(r, f)
 	if err == nil {
 		d.target(f.name, elapsed.Seconds(), limit, "s")
-		r.checkRegister()
+		r.checkFencing()
 	}
 	return err
 }

@@ -15,12 +15,14 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
-// epoch is the part of a round between two recoveries. Each has its own log and is verified separately.
+// epoch is the part of a round between two recoveries or forks. Each has its own log and is verified separately.
 type epoch struct {
 	number uint32
 	// from is before its first node started, and to is after its last node was killed, or check.Never.
 	from, to time.Duration
 	source   source // zero for the first epoch
+	// forked is set if the epoch continues an earlier state without a recovery, which the model cannot follow.
+	forked bool
 	// healthy is when all nodes were voters, and firstGrant is when a client next held the register's lock.
 	healthy, firstGrant time.Duration
 

@@ -16,6 +16,8 @@ type fault struct {
 	mayExit, mayCorrupt bool
 	// newEpoch is set if the fault destroys the cluster, and its undo function recovers it.
 	newEpoch bool
+	// forks is set if the cluster continues from an earlier state. Such a fault has a round to itself.
+	forks bool
 	// inject starts the fault and returns a function that ends it, or nil if there is no target.
 	inject func(r *round) (undo func() error, err error)
 }
@@ -57,8 +59,14 @@ var allFaults = []fault{
 	{name: "torn-write", mayExit: true, mayCorrupt: true, inject: corruptFile(tearPage)},
 	{name: "truncated-file", mayExit: true, mayCorrupt: true, inject: corruptFile(truncateFile)},
 	{name: "data-wiped", mayExit: true, mayCorrupt: true, inject: wipeData},
-	{name: "data-stale", mayExit: true, inject: staleData},
 	{name: "snapshot-corrupt", mayExit: true, mayCorrupt: true, inject: corruptSnapshot},
+
+	{name: "data-stale", mayExit: true, inject: staleData},
+	{name: "reverted-into-quorum", mayExit: true, inject: revertIntoQuorum},
+	{name: "reverted-all", forks: true, inject: revertAll},
+	{name: "reverted-behind-archive", newEpoch: true, inject: revertBehindArchive},
+	{name: "clock-jump", needs: capClocks, inject: jumpClocks(false)},
+	{name: "clock-jump-all", needs: capClocks, inject: jumpClocks(true)},
 
 	{name: "node-replaced", inject: replaceNode},
 	{name: "restore-backup", newEpoch: true, inject: restoreBackup},

@@ -263,27 +263,3 @@ func wipeData(r *round) (func() error, error) {
 	r.archiveLog(i)
 	return func() error { return r.replace(i) }, nil
 }
-
-// staleData restores a node from an earlier copy of its data directory. The node forgets entries
-// that it acknowledged, so this fault must not overlap with another node's failure.
-func staleData(r *round) (func() error, error) {
-	i := r.shuffledNodes()[0]
-	n := r.node(i)
-	backup := filepath.Join(scratchDir(), fmt.Sprintf("hf%d-stale", r.testbed.id))
-	n.Kill()
-	if err := errors.Join(os.RemoveAll(backup), run("cp", "-r", n.Dir, backup)); err != nil {
-		return nil, err
-	}
-	if err := r.startAndWait(i); err != nil {
-		return nil, err
-	}
-	return func() error {
-		n.Kill()
-		r.archiveLog(i)
-		r.dataDestroyed = true
-		if err := wipe(n.Dir); err != nil {
-			return err
-		}
-		return errors.Join(run("cp", "-r", backup+"/.", n.Dir), run("sync", "-f", n.Dir), os.RemoveAll(backup))
-	}, nil
-}

@@ -172,7 +172,7 @@ func voters(s *v1.GetStatusResponse) (n int) {
 func (r *round) injectFaults(ctx context.Context, duration time.Duration, queue *faultQueue) {
 	onlyRecoveries := true
 	for deadline := time.Now().Add(duration); time.Now().Before(deadline) && ctx.Err() == nil && !r.failed(); {
-		if queue.head.newEpoch && !onlyRecoveries {
+		if queue.head.newEpoch && !onlyRecoveries || queue.head.forks && len(r.injections) > 0 || r.epoch().forked {
 			return
 		}
 		onlyRecoveries = queue.head.newEpoch
@@ -384,6 +384,7 @@ func (r *round) clean() {
 			r.testbed.removeDisk(i)
 		}
 		_ = wipe(n.Dir)
+		_ = os.RemoveAll(r.copyOf(i))
 		_ = wipe(filepath.Dir(n.LogFile))
 	}
 }

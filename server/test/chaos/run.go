@@ -86,6 +86,9 @@ func Run(ctx context.Context, config Config) error {
 	if config.Insecure {
 		tb.unsupported[capSecurity] = "the run uses --insecure"
 	}
+	if err := probeClockShift(config.Binary); err != nil {
+		tb.unsupported[capClocks] = err.Error()
+	}
 	t := newTotals(config, faults, tb)
 	if len(t.supported) == 0 {
 		t.print()

@@ -2,12 +2,14 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
 )
@@ -35,14 +37,15 @@ func (r *round) startCluster(ctx context.Context, nodes int) error {
 	tb := r.testbed
 	setup := devcluster.Config{Binary: r.config.Binary, Dir: tb.dir, Nodes: nodes, ClientPort: firstPort,
 		NodeArgs: func(i int) []string { return r.nodeArgs(nodes, i) }}
-	if err := os.MkdirAll(r.backupStore(), 0o700); err != nil {
+	if err := errors.Join(os.MkdirAll(r.backupStore(), 0o700), os.MkdirAll(tb.clockDir(), 0o700)); err != nil {
 		return err
 	}
+	setup.Env = append(os.Environ(), clockshift.DirEnv+"="+tb.clockDir())
 	if tb.coverage != nil {
 		if err := os.MkdirAll(tb.coverage.dir, 0o700); err != nil {
 			return err
 		}
-		setup.Env = append(os.Environ(), failpoint.DirEnv+"="+tb.coverage.dir)
+		setup.Env = append(setup.Env, failpoint.DirEnv+"="+tb.coverage.dir)
 	}
 	harnessIP := "127.0.0.1"
 	if tb.supports(capNetwork) {

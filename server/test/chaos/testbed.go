@@ -35,6 +35,7 @@ const (
 	capDisks                 // loop-mounted file systems
 	capStrace                // system call fault injection with strace
 	capFailpoints            // a server built with the failpoints tag
+	capClocks                // a server whose wall clock can be shifted
 	capSecurity              // a secured, encrypted cluster
 )
 

@@ -28,7 +28,7 @@ type roundResult struct {
 // finish stops all processes and records what the final checks find. It reports whether the round got
 // as far as the verification of its history.
 func (r *round) finish() (v roundResult, ok bool) {
-	defer r.checkRegister()
+	defer r.checkFencing()
 	committed := r.quiesce()
 	if r.failed() {
 		return v, false
@@ -43,7 +43,10 @@ func (r *round) finish() (v roundResult, ok bool) {
 	return v, true
 }
 
-func (r *round) checkRegister() {
+func (r *round) checkFencing() {
+	if err := checkTokensRise(issuedTokens(r.clientHistory())); err != nil {
+		r.violationf("%v", err)
+	}
 	if fenced, _ := r.registers.state(); fenced.lost > 0 || fenced.stale > 0 {
 		r.violationf("fenced register lost %d updates and accepted %d stale writes", fenced.lost, fenced.stale)
 	}
@@ -60,6 +63,9 @@ func (r *round) verify(committed uint64) (v roundResult, err error) {
 	v.attempts, _ = r.clientHistory()
 	v.auditRecords, err = r.verifyAudit()
 	for _, e := range r.epochs {
+		if e.forked {
+			continue
+		}
 		h := check.History{Tuning: check.DefaultTuning, ServerRetries: true, Log: e.log, Base: e.base(r.grace), TokenFloor: v.summary.MaxToken}
 		h.Attempts, h.OutcomeEvents = r.clientHistoryOf(e)
 		boundApplyTimes(h)
