@@ -203,7 +203,8 @@ func (g *Guard) run() {
 			logged = objection.Error()
 			g.log.Warn("not taking part in elections", "reason", objection)
 		}
-		if interval = exchangeInterval; urgent {
+		interval = exchangeInterval
+		if urgent {
 			interval = retryInterval
 		}
 	}

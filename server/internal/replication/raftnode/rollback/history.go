@@ -177,7 +177,8 @@ func (g *Guard) forgot(owed mark, since []run, state State, proof string) {
 // owe keeps the node out of elections until it has regained owed. The caller must hold mu.
 func (g *Guard) owe(owed mark) {
 	next := g.verdict
-	if next.Owed = next.Owed.merge(owed); next.Loss == "" {
+	next.Owed = next.Owed.merge(owed)
+	if next.Loss == "" {
 		next.Loss = lostDisk
 	}
 	changed := next.Loss != g.verdict.Loss || next.Owed != g.verdict.Owed
