@@ -34,7 +34,7 @@ func (t *Table) acquireSessionless(c *Acquire) {
 		return
 	}
 	// Check the grant's quotas too, so that such a rejection does not leave an ended session behind.
-	need := c.usage(t.expandClaims(c.Claims))
+	need := c.usage(t, t.expandClaims(c.Claims))
 	need.add(Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, "", c.Nonce)})
 	if !t.requireAcquire(c, c.Namespace) || !t.checkOpenQuotas(c.Namespace, c.Principal, need) {
 		return
@@ -114,7 +114,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	if t.isLimited(&s.tenant) && !t.checkQuotas(&s.tenant, c.usage(claims)) {
+	if t.isLimited(&s.tenant) && !t.checkQuotas(&s.tenant, c.usage(t, claims)) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
@@ -132,7 +132,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		return
 	}
 	suspension := t.suspensionOf(&requestInfo{owner: o, named: named, parents: spec.parents, declaration: spec.Declaration, arrival: t.at})
-	if suspension == notSuspended && isUncontended(o, claims, locks) {
+	if suspension == notSuspended && !t.inGraceV0() && isUncontended(o, claims, locks) {
 		t.grantImmediately(s, c, &spec, digest)
 		t.grantWaitersOrDefer(ns)
 		return

@@ -57,6 +57,9 @@ func (t *Table) installPolicy(p *policy.Policy, record *storedPolicy) {
 	if t.policy != nil {
 		t.store.drop(t.policy)
 	}
+	if t.isV0() {
+		record.previous = policy.Document{}
+	}
 	t.policy, record.document = record, p.Document()
 	t.store.add(t.policy)
 	t.admission = t.admission.clone()
@@ -78,7 +81,7 @@ func (t *Table) abortDeniedWaits() {
 	}
 	sort.Slice(denied, func(i, j int) bool { return denied[i].arrival.before(denied[j].arrival) })
 	for _, r := range denied {
-		t.abortWait(r, Revoked, NotEnded, "")
+		t.abortWait(r, Revoked, NotEnded, t.inV0(accessWithdrawnV0))
 		t.enqueueBacklog(r.ns, &backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }

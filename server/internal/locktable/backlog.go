@@ -121,7 +121,7 @@ func (t *Table) popBacklog() {
 // finishBacklog ends the backlog's work for this batch.
 func (t *Table) finishBacklog() {
 	b := &t.backlog
-	if q := b.byNamespace[b.lastServed]; q != nil {
+	if q := b.byNamespace[b.lastServed]; q != nil && !t.isV0() {
 		t.globals.backSeq++
 		t.store.touch(q.first().header())
 		q.first().turn = t.globals.backSeq

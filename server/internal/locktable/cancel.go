@@ -44,7 +44,7 @@ func (t *Table) cancelByNonce(c *Cancel) {
 	n := t.nonces[key]
 	switch {
 	case n == nil && !t.requireNamespace(c, c.Namespace):
-	case n == nil && !t.checkByteQuotas(c.Namespace, c.Principal, key.bytes()):
+	case n == nil && !t.isV0() && !t.checkByteQuotas(c.Namespace, c.Principal, key.bytes()):
 	case n == nil:
 		n = &nonce{
 			nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset),
@@ -52,7 +52,7 @@ func (t *Table) cancelByNonce(c *Cancel) {
 		}
 		t.nonces[n.nonceKey] = n
 		t.cancelledNonces.push(n)
-		t.chargeByName(n.namespace, n.principal, n.bytes())
+		t.chargeByName(n.namespace, n.principal, t.nonceBytes(n))
 		t.store.add(n)
 		t.result.Outcome = Cancelled
 	case n.session == 0:

@@ -44,6 +44,9 @@ type MemoryUsage struct {
 
 func (t *Table) setCapacity(c *SetCapacity) {
 	const maxBytes = 1 << 56 // rules out an overflow
+	if t.isV0() {            // 810b1277 has continued the log
+		t.leaveV0()
+	}
 	t.globals.capacity = Capacity{min(c.Bytes, maxBytes), min(c.MinShare, maxBytes/minShares)}
 	t.succeed()
 }
@@ -88,7 +91,7 @@ func (t *Table) mayRunOutOfBytes() bool {
 // administrator. Quotas do not hinder operators, but such a sender could otherwise grow without a limit.
 func (t *Table) actsOnItself(c Command, target *session) bool {
 	principal, groups := c.Sender()
-	return principal == target.principal && !t.accessOf(principal, groups).AllowsCluster(policy.Admin)
+	return !t.isV0() && principal == target.principal && !t.accessOf(principal, groups).AllowsCluster(policy.Admin)
 }
 
 // reasonToStore returns a copy of the reason for a revocation, or "" if the sender has no room for it.
@@ -106,7 +109,7 @@ func (o *GrantOptions) mayLeaveTombstone() bool { return o.MinHold > 0 || o.Lock
 
 // missingReservation returns the bytes that the grant must reserve before it can have a minimum hold.
 func (g *grant) missingReservation() (n int64) {
-	if g.reserved == 0 {
+	if g.reserved == 0 && !g.table().isV0() {
 		for range g.eachHold() {
 			n += delayedClaimSize
 		}

@@ -12,7 +12,7 @@ func (t *Table) createToken(c *CreateToken) {
 	if t.requireAdmin(c) {
 		t.finishTokenCommand(t.catalog.CreateToken(catalog.APIToken{
 			ID: c.ID, Name: c.Name, Hash: c.Hash, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: c.Principal,
-		}))
+		}, !t.isV0()))
 	}
 }
 

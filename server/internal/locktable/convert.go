@@ -102,7 +102,7 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 	}
 	// If the grant's other claims already imply the new mode, the upgrade has no queue entries. It takes
 	// nothing that the grant does not hold, so it must not be suspended.
-	if len(changed) > 0 {
+	if len(changed) > 0 || t.isV0() && c.WaitLimit == 0 {
 		r.suspension = t.suspensionOf(&requestInfo{owner: o, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: t.at, upgrade: true})
 	}
 	r.initEntries(changed, s.ns.findAll(changed))

@@ -312,7 +312,7 @@ func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
 	t.reports.push(d)
 	t.store.add(d)
 	t.reportBytes += d.bytes()
-	for t.reports.len() > maxDeadlockReports || t.reportBytes > maxReportBytes {
+	for t.reports.len() > maxDeadlockReports || t.reportBytes > maxReportBytes && !t.isV0() {
 		oldest := t.reports.pop()
 		t.reportBytes -= oldest.bytes()
 		t.store.drop(oldest)

@@ -139,6 +139,9 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool {
 	ds, limit := &s.ns.declarations, t.tuning.Declarations
 	isAvailable := s.job(d) != nil || ds.active.available(s.principal, limit) > 0
+	if t.isV0() {
+		isAvailable = s.job(d) != nil || len(ds.jobs) < limit
+	}
 	j := s.ensureJob(d)
 	defer ds.removeIfIdle(j)
 	for _, c := range slices.Backward(expanded) { // so that the error has a requested name and not its ancestor
@@ -166,6 +169,9 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 // checkDeclaredWait rejects the command and returns false if the namespace has too many waiters with a
 // declaration (HF-29.10). Admitted ones count too, because they can be deferred after a freeze.
 func (t *Table) checkDeclaredWait(r *request) bool {
+	if t.isV0() {
+		return t.checkDeclaredWaitV0(r)
+	}
 	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.declarations.waiters.available(r.session.principal, limit) <= 0 {
 		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredWaiters, "", int64(limit)))
 		return false

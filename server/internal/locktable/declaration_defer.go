@@ -25,6 +25,10 @@ func (ns *namespace) markChanged(jobChanged bool) {
 // It skips the namespaces in which the result cannot have changed. Every round but the last admits a
 // request or completes backlog work, and none does so once the backlog's steps are spent.
 func (t *Table) admitDeferred() {
+	if t.isV0() {
+		t.admitDeferredV0()
+		return
+	}
 	for t.drainBacklog(); len(t.admissionDue) > 0; t.drainBacklog() {
 		due := t.admissionDue
 		t.admissionDue = nil
@@ -72,7 +76,11 @@ func (t *Table) examineDeferred(ns *namespace, from Index, changed bool) (next I
 // admit resumes a deferred request and requeues it by rank.
 func (t *Table) admit(r *request) {
 	t.startSearch()
-	t.setSuspension(r, notSuspended)
+	if r.suspension == frozenDeferredV0 {
+		t.setSuspension(r, frozenV0)
+	} else {
+		t.setSuspension(r, notSuspended)
+	}
 	t.dequeue(r)
 	t.enqueue(r)
 	t.countOvertakes(r, nil)
@@ -188,7 +196,7 @@ func (j *job) holderOf(n *need) Blocker {
 			return Blocker{Kind: CompetingJob, Name: n.Name, Mode: n.held.Mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id}
 		}
 	}
-	i := slices.IndexFunc(j.requests, func(r *request) bool { return !r.isSuspended() && r.entryAt(r.ns.find(n.Name)) != nil })
+	i := slices.IndexFunc(j.requests, func(r *request) bool { return r.isAdmitted() && r.entryAt(r.ns.find(n.Name)) != nil })
 	return j.requests[i].asCompetitor(n.Name, n.held.Mode)
 }
 

@@ -165,7 +165,7 @@ func (r *request) leaveJob() {
 // countInJob adds a waiter's claims to its job, and lists the waiter if it is deferred.
 func (r *request) countInJob() *job {
 	j, ds := r.session.job(r.Declaration), &r.ns.declarations
-	j.count(r.named, r.isSuspended(), +1)
+	j.count(r.named, !r.isAdmitted(), +1)
 	if r.isDeferred() {
 		ds.deferred = slices.Insert(ds.deferred, ds.deferredIndex(r.arrival), deferral{r, j})
 	}
@@ -175,7 +175,7 @@ func (r *request) countInJob() *job {
 // uncountInJob undoes countInJob.
 func (r *request) uncountInJob() *job {
 	j, ds := r.session.job(r.Declaration), &r.ns.declarations
-	j.count(r.named, r.isSuspended(), -1)
+	j.count(r.named, !r.isAdmitted(), -1)
 	if r.isDeferred() {
 		at := ds.deferredIndex(r.arrival)
 		ds.deferred = slices.Delete(ds.deferred, at, at+1)
@@ -204,7 +204,7 @@ func (j *job) update(o *owner, grants, requests int) {
 		if r.isDeferred() {
 			j.firstDeferred = r
 		}
-		j.allocated = j.allocated || !r.isSuspended()
+		j.allocated = j.allocated || r.isAdmitted()
 	}
 	ds.t.meter.add(entitySteps + (len(j.grants)+len(j.requests))/2)
 	ds.waiters.add(j.key.principal, requests)

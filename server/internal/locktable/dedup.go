@@ -126,7 +126,11 @@ func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind
 	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
 	entry.outcome, entry.rejection, entry.ended = r.Outcome, r.Rejection, r.Ended
 	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
-	entry.setDetails(r.Grant.Token, r.Detail, r.Quota, r.Cause)
+	if t.isV0() && r.Cause != nil {
+		entry.setDetails(r.Grant.Token, r.Cause.textV0(), r.Quota, nil)
+	} else {
+		entry.setDetails(r.Grant.Token, r.Detail, r.Quota, r.Cause)
+	}
 	if s.dedup.Last != 0 {
 		entry.seq = t.store.dedup.At(s.dedup.Last).seq + 1
 	}

@@ -42,6 +42,10 @@ func (a *account) removeFromPool(s *session) {
 // limitResults makes room for the result of the given size that a session has just stored. An account that is
 // out of bytes frees at least as many, which takes at most 11 evictions.
 func (t *Table) limitResults(s *session, size int64) {
+	if t.isV0() {
+		t.limitResultsV0(s)
+		return
+	}
 	before := [scopeCount]int64{s.tenant[NamespaceScope].Bytes - size, s.tenant[PrincipalScope].Bytes - size}
 	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
 		t.evictOldestEntry(s)

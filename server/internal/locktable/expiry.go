@@ -41,6 +41,7 @@ func (t *Table) fireTimer(d *timer) {
 		t.deadlines.remove(d)
 		t.meter.add(entitySteps)
 		switch g := t.grant(GrantID(d.id.Entry)); {
+		case t.isV0() && g.isEnding():
 		case !g.session().alive(): // Restore would set the timer again unless the grant itself is ending
 			t.setEnding(g, g.session().ended, g.session().detail)
 		case d.kind == leaseTimer:

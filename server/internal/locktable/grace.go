@@ -54,9 +54,12 @@ func (t *Table) endGraceIfDue() {
 // reviewAllWaiters suspends or resumes the waiters of every namespace, and leaves grants to the backlog.
 func (t *Table) reviewAllWaiters() {
 	for _, ns := range t.namespacesByName() {
-		if t.mayFireTimers() {
+		switch {
+		case t.isV0():
+			ns.sweepAll()
+		case t.mayFireTimers():
 			t.startReview(ns)
-		} else {
+		default:
 			t.setReviewCursor(ns, ns.order.First)
 		}
 		if ns.review != nil || ns.firstGrantable() != nil {

@@ -90,7 +90,7 @@ func (t *Table) newGrant(spec *grantSpec) *grant {
 	if spec.parents != nil {
 		t.nest(g, spec.nesting, spec.expanded)
 	}
-	if g.mayLeaveTombstone() {
+	if g.mayLeaveTombstone() && !t.isV0() {
 		g.reserved = delayedClaimSize * int64(len(spec.expanded))
 	}
 	t.attachGrant(g, spec.named, spec.expanded, spec.locks)

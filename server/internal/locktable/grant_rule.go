@@ -47,7 +47,7 @@ type grantScan struct {
 // isGrantableIn is isGrantable as part of a scan, which may be nil.
 func (r *request) isGrantableIn(scan *grantScan) bool {
 	r.ns.t.meter.visit(1)
-	if r.isSuspended() || scan != nil && r.blockedIn == scan.id {
+	if r.isSuspended() || scan != nil && r.blockedIn == scan.id || r.ns.t.inGraceV0() {
 		return false
 	}
 	for i := range r.entries {
@@ -223,7 +223,7 @@ func (t *Table) grantNext(ns *namespace) (progress, exhausted bool) {
 	switch {
 	case r == nil:
 		return false, false
-	case t.review(r): // it has lost the grant that exempted it, or a review has not reached it yet
+	case !t.isV0() && t.review(r): // it has lost the grant that exempted it, or a review has not reached it yet
 		return true, false
 	case t.budget <= 0:
 		return false, true

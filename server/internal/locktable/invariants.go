@@ -11,6 +11,9 @@ import (
 // CheckInvariants recomputes the derived state and returns the first violated invariant. It reads
 // the whole table and is intended for tests.
 func (t *Table) CheckInvariants() error {
+	if t.isV0() {
+		return t.checkMigratedCopy()
+	}
 	for _, check := range []func() error{
 		t.checkHash, t.checkSessions, t.checkGrants, t.checkLocks, t.checkOrder, t.checkGraph, t.checkSemaphores, t.checkTimers,
 		t.checkSuspensions, t.checkListeners, t.checkOperatorDeadlines, t.checkPlacements,

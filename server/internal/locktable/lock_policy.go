@@ -19,7 +19,7 @@ func (t *Table) rejectViolation(violation *Cause) bool {
 func (t *Table) lockSettings(namespace string, c Claim) policy.LockSettings {
 	t.meter.add(lookupSteps * segments([]Claim{c}))
 	s := t.admission.Policy.Lock(namespace, c.Name)
-	if c.Mode.Covers(S) {
+	if c.Mode.Covers(S) && !t.isV0() {
 		s.MaxHold = earlier(s.MaxHold, t.admission.Policy.MaxHoldBelow(namespace, c.Name))
 	}
 	return s

@@ -19,6 +19,9 @@ func (t *Table) addTombstone(g *grant, delay Millis) {
 	ts.minHold = g.ended != RevokedByOperator && delay == g.minHoldLeft()
 	ts.imposed = s.isEvicted()
 	ts.minHoldOnly = ts.minHold && !ts.imposed && (g.LockDelay == 0 || !g.ended.unclean())
+	if t.isV0() {
+		ts.minHold, ts.imposed, ts.minHoldOnly = delay == g.minHoldLeft(), false, false
+	}
 	for held := range g.eachHold() {
 		ts.claims = append(ts.claims, t.lockOf(held).claimOf(g, held.mode))
 	}

@@ -42,13 +42,16 @@ func (g *grant) minHoldLeft() Millis {
 	if g.MinHold == 0 {
 		return 0
 	}
+	if t := g.table(); t.isV0() {
+		return max(0, g.grantedAt+g.MinHold-t.globals.time)
+	}
 	return max(0, earlier(g.grantedAt+g.MinHold, g.due())-g.table().globals.time)
 }
 
 // blockedAfter returns how long the grant's claims would stay blocked if it ended now.
 func (g *grant) blockedAfter(reason EndReason) Millis {
 	switch {
-	case reason == RevokedByOperator:
+	case reason == RevokedByOperator && !g.table().isV0():
 		return g.LockDelay
 	case reason.unclean():
 		return max(g.LockDelay, g.minHoldLeft())
@@ -60,7 +63,7 @@ func (g *grant) blockedAfter(reason EndReason) Millis {
 // claimsToAuthorize returns the claims on which a renewal needs the lock action. Only one that lengthens the
 // minimum hold has any, because that outlasts the grant (HF-15.2).
 func (g *grant) claimsToAuthorize(c *Renew) []Claim {
-	if c.MinHold <= g.minHoldLeft() {
+	if c.MinHold <= g.minHoldLeft() || g.table().isV0() {
 		return nil
 	}
 	return g.namedClaims(nil)
@@ -98,6 +101,9 @@ func (ts *tombstone) usage() Usage {
 // chargeTombstone charges a tombstone to its tenant if sign is +1, and refunds it if sign is -1.
 func (t *Table) chargeTombstone(ts *tombstone, sign int64) {
 	tn, u := t.ensureTenant(ts.namespace, ts.principal), ts.usage()
+	if t.isV0() {
+		u.Bytes -= delayedClaimSize * int64(len(ts.claims))
+	}
 	tn.charge(Usage{Grants: sign * u.Grants, Bytes: sign * u.Bytes})
 	t.removeIfUnused(tn)
 }

@@ -86,6 +86,9 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 func (t *Table) conversionNesting(g *grant, refs []GrantRef) nesting {
 	listed := t.resolveParents(g.session(), g.owner.key, refs)
 	children := slices.DeleteFunc(slices.Clone(listed), func(id GrantID) bool { return !t.grant(id).enters(g.id) })
+	if t.isV0() {
+		listed = children
+	}
 	return nesting{parents: union(g.parents, listed), entered: union(g.entered, children)}
 }
 

@@ -93,7 +93,7 @@ func (t *Table) unindexGrant(g *grant) {
 // inheritedDeadline returns the deadline of the grant that is due first among those that a request continues.
 // The request must not be in a queue. It takes two lookups per claim, and one pass over the holds of each parent.
 func (t *Table) inheritedDeadline(spec *grantSpec) operatorDeadline {
-	if setOf(t.deadlineIndex).Len() == 0 {
+	if setOf(t.deadlineIndex).Len() == 0 || t.isV0() {
 		return operatorDeadline{}
 	}
 	var first *grant
@@ -207,7 +207,7 @@ func (t *Table) deadlineOfPassing(spec *grantSpec) operatorDeadline {
 // queued before a change does not escape it.
 func (t *Table) deadlineOf(spec *grantSpec) operatorDeadline {
 	d := spec.inherited.orEarlier(t.deadlineOfPassing(spec))
-	if !t.admission.Policy.HasLockPolicies() {
+	if !t.admission.Policy.HasLockPolicies() || t.isV0() {
 		return d
 	}
 	for _, c := range spec.named {

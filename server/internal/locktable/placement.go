@@ -145,6 +145,10 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
+	if t.isV0() {
+		t.setPlacementV0(c)
+		return
+	}
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
 	if next.State > Away || lockname.ValidateNamespace(next.Namespace) != nil {
 		t.refuse(errors.New("invalid namespace or state"))
@@ -178,7 +182,7 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	switch next.State {
 	case Serving, Lapsed:
 	case Draining:
-		t.requestReleases(next.Namespace)
+		t.requestReleases(next.Namespace, drainNotice)
 	case Revoking:
 		t.evictSessions(next.Namespace, true)
 	case Sealed, Away:
@@ -265,7 +269,7 @@ func (t *Table) isDrained(s *session, parents []GrantID, declaration *Declaratio
 }
 
 // requestReleases asks the holders of the oldest grants to release them, unless an operator already has.
-func (t *Table) requestReleases(namespace string) {
+func (t *Table) requestReleases(namespace string, notice *ReleaseNotice) {
 	var grants []*grant
 	for _, s := range t.liveSessionsIn(namespace) {
 		for g := range s.eachGrant() {
@@ -276,7 +280,7 @@ func (t *Table) requestReleases(namespace string) {
 	}
 	slices.SortFunc(grants, func(a, b *grant) int { return cmp.Compare(a.id, b.id) })
 	for _, g := range grants[:min(len(grants), maxDrainNotices)] {
-		t.setNotice(g, drainNotice)
+		t.setNotice(g, notice)
 	}
 }
 

@@ -57,7 +57,7 @@ func (c *sharedCount) available(principal string, limit int) int {
 // checkQueueSize rejects the command and returns false if the request does not fit into its principal's
 // share of the namespace's wait queue.
 func (t *Table) checkQueueSize(r *request) bool {
-	if limit := t.tuning.QueueSize; limit > 0 && r.size() > r.ns.queueSize.available(r.session.principal, limit) {
+	if limit := t.tuning.QueueSize; limit > 0 && !t.isV0() && r.size() > r.ns.queueSize.available(r.session.principal, limit) {
 		t.reject(QueueTooLarge)
 		return false
 	}

@@ -126,14 +126,14 @@ func grantBytes(owner, metadata string, parents int) int64 {
 
 // bytes excludes the holds, because an ended grant is retained without them.
 func (g *grant) bytes() int64 {
-	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail)+g.Declaration.charge()) + g.notice.bytes() + g.reserved
+	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail)+g.Declaration.charge(g.table())) + g.notice.bytes() + g.reserved
 }
 
 // charge is counted for each grant and request that carries the declaration, because any of them may be the
 // last member of its job. d may be nil.
-func (d *Declaration) charge() int {
-	if d == nil {
-		return 0
+func (d *Declaration) charge(t *Table) int {
+	if d == nil || t.isV0() {
+		return d.bytes()
 	}
 	names := 0
 	for _, c := range d.Claims {
@@ -155,9 +155,9 @@ func claimBytes(expanded []Claim) (n int64) {
 }
 
 // usage returns what the acquire needs for a new grant.
-func (c *Acquire) usage(expanded []Claim) Usage {
-	n := grantBytes(c.Owner, c.Metadata, c.Listed()) + int64(c.Declaration.charge()) + claimBytes(expanded)
-	if c.mayLeaveTombstone() {
+func (c *Acquire) usage(t *Table, expanded []Claim) Usage {
+	n := grantBytes(c.Owner, c.Metadata, c.Listed()) + int64(c.Declaration.charge(t)) + claimBytes(expanded)
+	if c.mayLeaveTombstone() && !t.isV0() {
 		n += delayedClaimSize * int64(len(expanded))
 	}
 	return Usage{Grants: 1, Bytes: n}
@@ -165,7 +165,7 @@ func (c *Acquire) usage(expanded []Claim) Usage {
 
 // bytes is valid while the request is queued.
 func (r *request) bytes() int64 {
-	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents) + r.Declaration.charge()
+	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents) + r.Declaration.charge(r.ns.t)
 	for _, group := range r.groups {
 		n += len(group)
 	}

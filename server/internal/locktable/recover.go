@@ -36,7 +36,7 @@ func (t *Table) recoverCluster(c *Recover) {
 	}
 	t.globals.epoch, t.globals.sessionKey = c.Epoch, c.SessionKey
 	t.globals.graceCause, t.globals.term = NoGrace, termState{} // its ranges belong to the old key
-	t.globals.tokenCounter = max(t.globals.tokenCounter, uint64(FirstToken(c.Epoch)-1))
+	t.globals.tokenCounter = max(t.globals.tokenCounter, uint64(t.FirstTokenOf(c.Epoch)-1))
 	t.globals.tokenCounter += uint64(c.TokenOffset)
 	t.globals.sharding.Reconciled = false // its namespaces may have moved since (HF-30.9)
 	t.publishSharding()

@@ -47,6 +47,9 @@ func (t *Table) requestRelease(c *RequestRelease) {
 	if g.notice != nil && earlier(notice.Deadline, g.notice.Deadline) == g.notice.Deadline {
 		notice.Deadline, notice.Principal = g.notice.Deadline, g.notice.Principal
 	}
+	if t.isV0() {
+		notice.Principal = ""
+	}
 	if g.notice == nil || *g.notice != *notice {
 		t.setNotice(g, notice)
 	}
@@ -298,7 +301,7 @@ func (l *lock) deferredCompetitors(held Mode) (competitors []*job) {
 		d := ds.deferred[i]
 		l.ns.t.meter.visit(lookupSteps)
 		n := res.needs[d.job]
-		if n == nil || slices.Contains(competitors, d.job) {
+		if n == nil || d.suspension == frozenDeferredV0 || slices.Contains(competitors, d.job) {
 			continue
 		}
 		if !compatible[held][n.Mode] || held == None && n.takesPermits() {
@@ -355,6 +358,9 @@ func (e *encoder) releaseNotice(n *ReleaseNotice) {
 func (d *decoder) releaseNotice() *ReleaseNotice {
 	if !d.extension(extReleaseNotice) {
 		return nil
+	}
+	if d.v0 {
+		return &ReleaseNotice{ByOperator: d.Bool(), Reason: d.Text(), Deadline: d.Int()}
 	}
 	return &ReleaseNotice{d.Bool(), d.Bool(), d.Text(), d.Int(), d.Text()}
 }

@@ -268,7 +268,7 @@ func (t *Table) evictEnded() (done bool) {
 	for t.cancelledNonces.len() > 0 && t.mayEvict() && (t.cancelledNonces.all()[0].expiresAt <= t.globals.time || t.cancelledNonces.len() > limit) {
 		n := t.cancelledNonces.pop()
 		t.meter.add(entitySteps)
-		t.chargeByName(n.namespace, n.principal, -n.bytes())
+		t.chargeByName(n.namespace, n.principal, -t.nonceBytes(n))
 		delete(t.nonces, n.nonceKey)
 		t.store.drop(n)
 	}

@@ -118,6 +118,9 @@ func (t *Table) requireGuard(guard IncarnationGuard) bool {
 }
 
 func (t *Table) requireTokenFloor(floor uint64) bool {
+	if t.globals.version != initialVersion && IsV0Token(floor) {
+		return true
+	}
 	if floor > maxTokenFloor {
 		t.refuse(fmt.Errorf("the token floor %d exceeds %d", floor, uint64(maxTokenFloor)))
 	}

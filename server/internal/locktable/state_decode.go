@@ -3,9 +3,12 @@ package locktable
 import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 
 // decoder reads the table's types from one record. Errors are sticky, and are reported by end.
-type decoder struct{ codec.Decoder }
+type decoder struct {
+	codec.Decoder
+	v0 bool // the record is in the encoding of semantics version 0
+}
 
-func newDecoder(data string) *decoder { return &decoder{codec.NewDecoder(data)} }
+func newDecoder(data string) *decoder { return &decoder{Decoder: codec.NewDecoder(data)} }
 
 func decodeList[T any](d *decoder, decode func(*decoder) T) (list []T) {
 	for n := d.Size(); n > 0 && !d.Failed(); n-- {
@@ -204,7 +207,9 @@ func (r *request) decode(d *decoder) SessionID {
 	r.detail = d.Text()
 	r.GrantOptions = d.grantOptions()
 	r.nesting = d.nesting()
-	if d.extension(extSuspension) {
+	if d.v0 {
+		r.suspension = suspensionOfV0(d.extension(extFrozenV0), d.extension(extDeferredV0))
+	} else if d.extension(extSuspension) {
 		r.suspension = suspension(d.Uint())
 		d.FailIf(r.suspension > byDeclaration)
 	}
@@ -252,6 +257,10 @@ func (item *backlogItem) decode(d *decoder) {
 	item.namespace = d.Text()
 	item.announced = d.Bool()
 	item.done = d.Bool()
+	if d.v0 {
+		item.turn = item.seq
+		return
+	}
 	item.turn = d.Int()
 	item.name = d.Text()
 	item.mode = d.mode()

@@ -50,6 +50,7 @@ type entityStore struct {
 	snapshotGen uint32
 	snapshot    *Snapshot
 	scratch     []byte
+	v0          bool // the encoding is that of semantics version 0
 }
 
 // at resolves an entity reference.

@@ -30,7 +30,7 @@ func (st *entityStore) flushDirty(keep int) {
 func (st *entityStore) rehash(r entityRef) {
 	e := st.at(r)
 	n := e.header()
-	st.scratch = e.encode(st.scratch[:0])
+	st.scratch = st.encode(e, st.scratch[:0])
 	after, before := xxhash.Sum64(st.scratch), uint64(0)
 	if n.hashed {
 		before = n.hash

@@ -23,13 +23,26 @@ var ErrCorrupt = errors.New("corrupt lock table snapshot")
 func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(DefaultTuning, from) }
 
 // RestoreWithTuning is like Restore with custom tuning. It is intended for tests.
-func RestoreWithTuning(tuning Tuning, from io.Reader) (table *Table, err error) {
-	l := loader{t: newTable(tuning), dedup: map[SessionID][]dedupRef{}, sessionOf: map[*request]SessionID{}}
+func RestoreWithTuning(tuning Tuning, from io.Reader) (*Table, error) {
+	return restore(tuning, from, false)
+}
+
+// RestoreStored is like RestoreWithTuning, and also recognizes a snapshot of semantics version 0.
+func RestoreStored(tuning Tuning, from io.Reader) (*Table, error) { return restore(tuning, from, true) }
+
+func restore(tuning Tuning, from io.Reader, mayBeV0 bool) (*Table, error) {
+	l := loader{t: newTable(tuning), mayBeV0: mayBeV0, dedup: map[SessionID][]dedupRef{}, sessionOf: map[*request]SessionID{}}
 	l.t.restoring = true
 	for record, err := range codec.ReadRecords(from) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
+		if err := l.load(record); err != nil {
+			return nil, err
+		}
+	}
+	l.mayBeV0 = false
+	for _, record := range l.beforeGlobals {
 		if err := l.load(record); err != nil {
 			return nil, err
 		}
@@ -54,15 +67,23 @@ type loader struct {
 	backlog    []*backlogItem
 	reports    []*deadlockReport
 	sessionOf  map[*request]SessionID
+
+	mayBeV0       bool     // until the globals have told
+	beforeGlobals []string // records whose encoding depends on that
 }
 
 func (l *loader) load(record string) error {
-	d := newDecoder(record[1:])
+	if l.mayBeV0 && differsInV0(recordKind(record[0])) {
+		l.beforeGlobals = append(l.beforeGlobals, record)
+		return nil
+	}
+	d := l.newDecoder(record)
 	//exhaustive:enforce
 	switch recordKind(record[0]) {
 	case recordGlobals:
 		l.hasGlobals = true
 		l.t.globals.decode(d)
+		l.detectV0(d)
 		if version := l.t.globals.version; version > MaxSemanticsVersion {
 			return fmt.Errorf("%w: semantics version %d, but this build supports up to %d",
 				ErrUnsupportedVersion, version, MaxSemanticsVersion)
@@ -242,7 +263,7 @@ func (l *loader) buildGrants() (endedGrants map[GrantID]*grant, err error) {
 
 // decodeGrant allocates the grant for a record and resolves its session.
 func (l *loader) decodeGrant(g *loadedGrant, record string) error {
-	d := newDecoder(record[1:])
+	d := l.newDecoder(record)
 	g.grant = l.t.store.newGrant()
 	sessionID := g.decode(d)
 	if err := d.end(record); err != nil {
@@ -372,7 +393,7 @@ func (l *loader) buildNonces() {
 		l.t.store.add(n)
 		if n.session == 0 {
 			l.t.cancelledNonces.push(n)
-			l.t.chargeByName(n.namespace, n.principal, n.bytes())
+			l.t.chargeByName(n.namespace, n.principal, l.t.nonceBytes(n))
 		}
 	}
 }
@@ -386,6 +407,9 @@ func (l *loader) buildBacklog() error {
 	sort.Slice(l.backlog, func(i, j int) bool { return l.backlog[i].seq < l.backlog[j].seq })
 	for _, item := range l.backlog {
 		item.session, item.request, item.tombstone = t.sessions[item.sessionID], waits[item.arrival], t.tombstones[item.grant]
+		if t.isV0() {
+			item.namespace = t.namespaceOfV0(item)
+		}
 		switch {
 		case item.kind == itemEndSession && item.session == nil && item.announced:
 			item.session = &session{}

@@ -28,7 +28,11 @@ func (p *storedPlacement) encode(to []byte) []byte {
 
 func (d *decoder) placement() *storedPlacement {
 	p := &storedPlacement{Placement: Placement{d.Text(), d.Uint(), PlacementState(d.Uint()), d.Text()}, arrivedAt: d.Uint()}
-	p.importGeneration, p.importedPages = d.Uint(), uint32(d.Uint())
+	if d.v0 {
+		p.State = p.State.swapV0()
+	} else {
+		p.importGeneration, p.importedPages = d.Uint(), uint32(d.Uint())
+	}
 	d.FailIf(p.State > Away)
 	return p
 }

@@ -78,7 +78,7 @@ func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 		}
 		if n := e.header(); n.snapshotGen != s.store.snapshotGen {
 			n.snapshotGen = s.store.snapshotGen
-			dst = codec.AppendRecord(dst, e.encode)
+			dst = s.store.appendRecord(dst, e)
 		}
 	}
 	if !more {
@@ -113,7 +113,11 @@ func (st *entityStore) copyOnWrite(n *entityHeader) {
 			st.dirty.remove(n.dirtySeq)
 			st.rehash(n.ref())
 		}
-		st.snapshot.preimages = codec.AppendRecord(st.snapshot.preimages, st.at(n.ref()).encode)
+		st.snapshot.preimages = st.appendRecord(st.snapshot.preimages, st.at(n.ref()))
 	}
 	n.snapshotGen = st.snapshotGen
+}
+
+func (st *entityStore) appendRecord(to []byte, e entity) []byte {
+	return codec.AppendRecord(to, func(to []byte) []byte { return st.encode(e, to) })
 }

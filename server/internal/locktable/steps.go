@@ -102,7 +102,7 @@ type allowances struct {
 // startCounting resets the meter and the allowances at the start of a batch.
 func (t *Table) startCounting() {
 	limit, byPrincipal := t.tuning.Steps, t.allowed.byPrincipal
-	if limit == 0 {
+	if limit == 0 || t.isV0() {
 		limit = math.MaxInt / 4
 	}
 	if len(byPrincipal) > 0 || byPrincipal == nil {
@@ -154,7 +154,7 @@ func (t *Table) mayFireTimers() bool {
 	// Each of these namespaces gets a deadlock search with an allowance of its own.
 	const maxSuspectNamespaces = 2
 	return t.meter.steps-t.allowed.expiryStart <= t.allowed.limit/2 &&
-		(len(t.suspectNamespaces) < maxSuspectNamespaces || t.tuning.Steps == 0)
+		(len(t.suspectNamespaces) < maxSuspectNamespaces || t.tuning.Steps == 0 || t.isV0())
 }
 
 func (t *Table) hasBacklogSteps() bool { return t.allowed.backlog > 0 }

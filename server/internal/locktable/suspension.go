@@ -22,6 +22,9 @@ const (
 	byMove                   // HF-30.4, HF-30.5
 	byGracePeriod            // HF-23.3
 	byDeclaration            // deferred by the banker's algorithm (HF-29.7)
+
+	frozenV0 // see suspensionV0
+	frozenDeferredV0
 )
 
 // requestInfo is what suspensionOf needs to know of an acquire or upgrade.
@@ -48,6 +51,8 @@ const (
 func (t *Table) suspensionOf(c *requestInfo) suspension {
 	s := c.owner.session
 	switch {
+	case t.isV0():
+		return t.suspensionV0(c)
 	case t.freezeCount > 0 && t.isFrozen(c):
 		return byFreeze
 	case len(t.draining) > 0 && t.isDrained(s, c.parents, c.declaration):
@@ -64,13 +69,18 @@ func (t *Table) suspensionOf(c *requestInfo) suspension {
 
 func (r *request) isSuspended() bool { return r.suspension != notSuspended }
 
-func (r *request) isDeferred() bool { return r.suspension == byDeclaration }
+func (r *request) isDeferred() bool {
+	return r.suspension == byDeclaration || r.suspension == frozenDeferredV0
+}
+
+// isAdmitted reports whether the request's claims count as allocated to its job.
+func (r *request) isAdmitted() bool { return r.suspension == notSuspended || r.suspension == frozenV0 }
 
 // info describes a waiter. Once a declared request has been tested, only admitDeferred tests it again.
 func (r *request) info() *requestInfo {
 	c := &requestInfo{owner: r.owner, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: r.arrival, upgrade: r.converts != 0}
 	switch {
-	case !r.isSuspended():
+	case r.isAdmitted():
 		c.admission = admitted
 	case r.isDeferred():
 		c.admission = refused
@@ -104,7 +114,7 @@ const reviewGroupSize = 1 << 17
 func (t *Table) continueReview(ns *namespace) {
 	r, end := ns.review, t.meter.steps+t.allowed.limit/8
 	for group := max(1, reviewGroupSize/max(1, ns.queueSize.total)); r != nil && group > 0 && t.meter.steps <= end; r = r.order.Next {
-		if t.review(r) {
+		if t.review(r) && !t.isV0() {
 			group--
 		}
 	}
@@ -165,7 +175,7 @@ func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
 	switch r.suspension {
 	case notSuspended:
 		return nil, 0
-	case byFreeze:
+	case byFreeze, frozenV0, frozenDeferredV0:
 		if c, f := t.firstFreeze(r.ns.name, r.named...); f != nil { // nil until a thaw's review reaches r
 			only.Name, only.Mode, only.Reason = c.Name, c.Mode, f.Reason
 		}

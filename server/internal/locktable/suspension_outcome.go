@@ -47,6 +47,9 @@ func (qe *queueEntry) obstacles() (blocked, taken bool) {
 // service does not, or if the request is also taken: another client has one of its names. detail is the reason of a freeze.
 func (r *request) suspensionCause() (_ *Cause, detail string, taken bool) {
 	t, imposed, until := r.ns.t, false, Millis(0)
+	if t.isV0() {
+		return nil, "", false
+	}
 	for i := range r.entries {
 		switch blocked, taken := r.entries[i].obstacles(); {
 		case taken:

@@ -55,7 +55,7 @@ func isBeginTerm(c Command) bool {
 func (t *Table) beginTerm(c *BeginTerm) {
 	g := &t.globals
 	if c.TokenFloor <= maxTokenFloor {
-		g.tokenCounter = max(g.tokenCounter, c.TokenFloor)
+		g.tokenCounter = max(g.tokenCounter, t.onTokenScale(c.TokenFloor))
 		t.skipSessions(c.TokenFloor)
 	}
 	g.term.gracePeriod, g.term.guesses = c.GracePeriod, 0

@@ -40,12 +40,15 @@ func BootstrapFloor(now int64) (floor uint64, ok bool) {
 
 // MinNextEpoch returns the lowest epoch that is above the table's epoch and all of its tokens.
 func (t *Table) MinNextEpoch() uint32 {
+	if t.hasV0Tokens() {
+		return uint32(t.globals.tokenCounter>>epochShiftV0) + 1
+	}
 	return uint32(max(t.globals.tokenCounter/tokensPerEpoch, EpochOrigin)-EpochOrigin) + 1
 }
 
 // TokenLead returns how far the token counter is ahead of a Unix time in microseconds, or 0. Until the clock has
 // caught up, a new term does not raise the counter (HF-6.5).
-func (t *Table) TokenLead(now int64) Millis { return max(0, int64(t.globals.tokenCounter)-now) / 1000 }
+func (t *Table) TokenLead(now int64) Millis { return max(0, t.tokenTime()-now) / 1000 }
 
 // nextToken returns a token that is greater than all earlier ones (HF-6.1).
 func (t *Table) nextToken() Token {

@@ -20,14 +20,18 @@ var ErrUnsupportedVersion = errors.New("snapshot was written by a newer version 
 // in the table and also declared by the entry, because an older node relies on the entry's version
 // to detect that it cannot apply it.
 func (t *Table) versionFor(b *Batch) uint32 {
-	return min(max(b.Version, initialVersion), t.globals.version)
+	return max(min(b.Version, t.globals.version), initialVersion)
 }
 
 // setSemantics activates a version. The leader proposes it once every member supports it (HF-10.7).
 func (t *Table) setSemantics(c *SetSemantics) {
-	if c.Version < t.globals.version || c.Version > MaxSemanticsVersion {
+	if c.Version < max(t.globals.version, initialVersion) || c.Version > MaxSemanticsVersion {
 		t.reject(InvalidVersion)
 		return
+	}
+	if t.isV0() {
+		t.leaveV0()
+		t.globals.tokenCounter = max(t.globals.tokenCounter, minTokenFloor)
 	}
 	t.globals.version = c.Version
 	t.succeed()

@@ -252,6 +252,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Observer:      leadership{s},
 		Consumer:      s.consumers(),
 		OnFatal:       s.fail,
+		OnV0:          s.port.ExpectV0,
 	})
 	if err != nil {
 		return err // Open has closed the directory

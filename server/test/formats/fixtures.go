@@ -20,12 +20,16 @@ var fixtures = []struct {
 	{"encrypted-killed", func(w *writer) []Step { return w.dataDirectory(w.keyFile(), syscall.SIGKILL) }},
 	{"plain-backups", func(w *writer) []Step { return w.backups("") }},
 	{"encrypted-backups", func(w *writer) []Step { return w.backups(w.keyFile()) }},
+	{"log-only-stopped", func(w *writer) []Step { return w.logOnly("", syscall.SIGTERM) }},
+	{"log-only-encrypted-killed", func(w *writer) []Step { return w.logOnly(w.keyFile(), syscall.SIGKILL) }},
+	{"three-nodes", (*writer).threeNodes},
 	{"sharded", (*writer).sharded},
 }
 
 const (
 	// serverFlags turns on authentication, and with it the audit log, without certificates that would expire.
 	serverFlags = " --auth-enabled --insecure --admin-token-file " + adminTokenFile + " --audit-max-age 36500d --history-max-age 90d"
+	adminToken  = "test-only-admin-token-0000000000000000\n"
 	storeFlags  = " --backup-url store --backup-archive-interval 100ms --backup-retention 0s"
 )
 
@@ -37,7 +41,7 @@ func (w *writer) keyFile() string {
 }
 
 func (w *writer) bootstrap(node, flags string) {
-	w.writeFile(adminTokenFile, "test-only-admin-token-0000000000000000\n")
+	w.writeFile(adminTokenFile, adminToken)
 	if strings.Contains(flags, storeFlags) && w.err == nil {
 		w.err = os.Mkdir(filepath.Join(w.space.dir, "store"), 0o700)
 	}
@@ -57,6 +61,37 @@ func (w *writer) dataDirectory(keyFlag string, signal syscall.Signal) []Step {
 		run("backup save store", ""), {Stop: true}, verifyAudit, run("backup verify store"+keyFlag, ""),
 		start("", flags), call("LockService/ListLocks", object{"prefix": "invoices"}, "locks"), {Stop: true},
 	})
+}
+
+// logOnly has a node that has never taken a snapshot.
+func (w *writer) logOnly(keyFlag string, signal syscall.Signal) []Step {
+	flags := " --dir data" + serverFlags + keyFlag
+	w.bootstrap("n1", flags)
+	state, local := w.useEverything("cluster status")
+	w.stop("n1", signal)
+	return slices.Concat([]Step{start("", flags)}, state, local, []Step{{Stop: true}, run("audit verify data/audit", "")})
+}
+
+// threeNodes has a cluster in which only n1 has a snapshot, and n3 was killed long before the others.
+func (w *writer) threeNodes() []Step {
+	w.writeFile(adminTokenFile, adminToken)
+	var starts, caughtUp, stops []Step
+	for _, node := range []string{"n1", "n2", "n3"} {
+		// The members' stored addresses must not be those of another test, so they have their own host.
+		flags := "--name " + node + " --dir " + node + serverFlags + " --bootstrap-expect 3"
+		w.do(start(node, flags+" --peer-listen ${"+node+".elsewhere} --join ${n1.elsewhere},${n2.elsewhere},${n3.elsewhere}"))
+		starts = append(starts, start(node, flags+" --join ${n1.peer},${n2.peer},${n3.peer}"))
+		caughtUp = append(caughtUp, call("LockService/ListLocks", object{"stale": true}, "locks").on(node))
+		stops = append(stops, Step{Node: node, Stop: true})
+	}
+	w.call("AuthService/GetPolicy", nil)
+	w.do(call("AuthService/GetPolicy", nil, "").on("n3"))
+	w.run("cluster transfer n1")
+	w.stop("n3", syscall.SIGKILL)
+	state, local := w.useEverything("backup save saved.hfb")
+	w.stop("n2", syscall.SIGKILL)
+	w.stop("n1", syscall.SIGKILL)
+	return slices.Concat(starts, state, local, caughtUp, stops, []Step{run("audit verify n1/audit n2/audit n3/audit", "")})
 }
 
 // backups has a store with an archive and the marker of a restore, a backup file, and the directory

@@ -21,7 +21,8 @@ type Script struct {
 }
 
 // Step is one action of a Script. Exactly one of Start, Stop, Run and Call is set. In arguments,
-// ${NODE} stands for the client URL of that node.
+// ${NODE} stands for the client URL of that node, ${NODE.peer} for its peer address, and ${NODE.elsewhere} for
+// the same port at another loopback address.
 type Step struct {
 	Node  string   `json:"node,omitempty"`  // the node that the step concerns (default: n1)
 	Start []string `json:"start,omitempty"` // arguments of `holdfast server`, without ports
@@ -132,6 +133,9 @@ func compare(path string, got, want any) error {
 	case map[string]any:
 		if object, ok := got.(map[string]any); ok {
 			for _, key := range slices.Sorted(maps.Keys(want)) {
+				if key == "duration" && want["startTime"] != nil && want["endTime"] == nil {
+					continue // An open interval of the history keeps growing.
+				}
 				if err := compare(path+"."+key, object[key], want[key]); err != nil {
 					return err
 				}

@@ -135,7 +135,6 @@ func (w *writer) useEverything(snapshot string) (state, local []Step) {
 	w.run("policy apply --yes -f policy.yaml")
 	w.remove("policy.yaml")
 	billing, _ := w.createToken("billing", "315360000s")
-	expired, _ := w.createToken("expired", "1s")
 	_, revoked := w.createToken("revoked", "3600s")
 	w.call("AuthService/RevokeToken", object{"id": revoked})
 	retryInSnapshot := w.useLocks("1")
@@ -151,6 +150,7 @@ func (w *writer) useEverything(snapshot string) (state, local []Step) {
 	w.call("AdminService/RevokeGrant", object{"sessionId": listener.id, "grantId": listener.acquire("main", "invoices/lost", nil), "reason": "test"})
 	retryInLog := w.useLocks("2")
 	reports, _ := w.createToken("reports", "315360000s")
+	expired, _ := w.createToken("expired", "1s") // last, because creating a token may delete expired ones
 	if _, err := w.space.call(Step{Call: "AuthService/GetPolicy", Token: "billing.token"}); err == nil {
 		w.err = errors.New("a request that should leave a denial in the audit log was allowed")
 	}

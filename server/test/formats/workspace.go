@@ -89,10 +89,19 @@ func (w *workspace) setClock(now time.Time) error {
 
 func (w *workspace) url(node string) string { return "http://127.0.0.1:" + strconv.Itoa(w.ports[node]) }
 
+// address expands a variable in an argument; see Step.
+func (w *workspace) address(variable string) string {
+	node, kind, _ := strings.Cut(variable, ".")
+	if host, ok := map[string]string{"peer": "127.0.0.1", "elsewhere": "127.77.0.1"}[kind]; ok {
+		return host + ":" + strconv.Itoa(w.ports[node]+1)
+	}
+	return w.url(node)
+}
+
 func (w *workspace) command(ctx context.Context, args []string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, w.binary)
 	for _, arg := range args {
-		cmd.Args = append(cmd.Args, os.Expand(arg, w.url))
+		cmd.Args = append(cmd.Args, os.Expand(arg, w.address))
 	}
 	cmd.Dir, cmd.Env = w.dir, []string{"TZ=UTC", "HOLDFAST_GRACE_PERIOD=0s", "TMPDIR=" + w.root, clockshift.DirEnv + "=" + w.root}
 	return cmd

@@ -143,7 +143,7 @@ func newFixture(t testing.TB, clusterID, dir string) *fixture {
 		Store:  f.faults, Location: open(t, dir).root, Interval: time.Hour, ArchiveInterval: time.Second,
 		IsLeader: f.leader.Load, Logger: slog.New(slog.DiscardHandler), Report: func(e rollback.Evidence) { f.evidence.Store(&e) },
 	})
-	f.commit(&locktable.Bootstrap{ClusterID: clusterID, SessionKey: 7})
+	f.commit(&locktable.Bootstrap{ClusterID: clusterID, SessionKey: 7, TokenFloor: uint64(locktable.FirstToken(0) - 1)})
 	return f
 }
 

@@ -64,11 +64,14 @@ func (r *Repository) Restore(ctx context.Context, state *State, opts recovery.Op
 		return nil, markerErr
 	}
 	opts.KnownEpoch = known
+	if err := r.passV0Recoveries(ctx, state); err != nil && !r.IsFile() {
+		return nil, err
+	}
 	opts.Reserve = func(ctx context.Context, epoch uint32) error {
 		ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 		defer cancel()
 		err := r.store.Put(ctx, fmt.Sprint(prefix, epoch), func(w io.Writer) error {
-			_, err := fmt.Fprintf(w, "A restore of %v reserved epoch %d. Keep this file with the backup.\n", state.Point, epoch)
+			_, err := fmt.Fprintf(w, "A restore of %v reserved epoch %d. Keep this file with the backup.\n%s", state.Point, epoch, markerFormat)
 			return err
 		})
 		if errors.Is(err, fs.ErrExist) {

@@ -154,6 +154,9 @@ func (n *Node) firstSeen(loss *dirv1.Loss) time.Time {
 // takeOver gives the directory cluster what a lost cluster had. All tokens and generations of the lost
 // cluster are below those of epoch.
 func takeOver(d *dirv1.Directory, lost string, epoch uint32) {
+	if locktable.IsV0Token(d.GetTokenFloor()) {
+		d.TokenFloor = max(d.GetTokenFloor(), locktable.FirstV0Token(epoch))
+	}
 	d.Clusters[lost].Pinned, d.Clusters[lost].Loss.Settled = nil, true
 	d.TokenFloor = max(d.GetTokenFloor(), uint64(locktable.FirstToken(epoch)))
 	if lost == d.GetName() {

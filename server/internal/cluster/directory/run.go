@@ -91,6 +91,9 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 	if !s.IsDirectory {
 		return cmp.Or(n.lapseMoves(ctx, s), n.sweepExports(ctx, s))
 	}
+	if err := n.migrateV0(ctx); err != nil {
+		return err
+	}
 	if err := cmp.Or(n.recordClusters(ctx, s), n.settleLosses(ctx, s)); err != nil {
 		return err
 	}

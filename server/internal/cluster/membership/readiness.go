@@ -21,6 +21,11 @@ func (m *Manager) NotReadyReason() string {
 	case objection != nil && !errors.Is(objection, rollback.ErrSurveying) && (leader == "" || !m.node.Rollback().Proven()):
 		return objection.Error()
 	case leader == "":
+		for _, member := range m.node.Members() {
+			if err := m.port.CheckBuild(member.ID); err != nil {
+				return "no known leader: " + err.Error()
+			}
+		}
 		return "no known leader"
 	case leader == m.node.ID():
 		if !m.config.IsLeader() {

@@ -227,6 +227,11 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	if src.Discarded != nil { // so that repeating the recovery cannot discard entries of the new epoch
 		index = src.Discarded.Last + 1
 	}
+	if migration, ok := raftnode.MigrationEntry(table); ok {
+		if _, err := raftnode.ApplyEntry(table, index, migration, true); err != nil {
+			return nil, err
+		}
+	}
 	entry := logcodec.Entry{
 		Stamp: before.Time, Version: table.SemanticsVersion(),
 		Commands: []locktable.Command{&locktable.Recover{
@@ -250,7 +255,7 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	blocked, blockedFor := table.BlockedAfterGrace()
 	report := &Report{
 		Incarnation: datadir.NewIncarnation(before.ClusterID, epoch, recoveryID), PreviousEpoch: before.Epoch, Index: before.Index,
-		FirstToken: int64(locktable.FirstToken(epoch)) + int64(offset), Sessions: before.Sessions, Grants: before.Grants, Waiters: before.Waiting,
+		FirstToken: int64(table.FirstTokenOf(epoch)) + int64(offset), Sessions: before.Sessions, Grants: before.Grants, Waiters: before.Waiting,
 		Grace: duration(table.GraceRemaining()), Blocked: blocked, BlockedFor: duration(blockedFor),
 	}
 	if report.Grace-grace >= time.Millisecond {

@@ -18,7 +18,9 @@ import (
 // newSource returns a state in which one session with a TTL of a minute holds the given number of locks.
 func newSource(locks int) Source {
 	table := locktable.New()
-	commands := []locktable.Command{&locktable.Bootstrap{ClusterID: "c-test"}, &locktable.OpenSession{Namespace: "default", TTL: 60_000}}
+	commands := []locktable.Command{
+		&locktable.Bootstrap{ClusterID: "c-test", TokenFloor: uint64(locktable.FirstToken(0) - 1)}, &locktable.OpenSession{Namespace: "default", TTL: 60_000},
+	}
 	limits := locktable.DefaultLimits
 	limits.GrantsPerSession = uint32(locks)
 	commands = append(commands, &locktable.SetLimits{Limits: limits})

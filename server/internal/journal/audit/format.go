@@ -150,8 +150,9 @@ type Checkpoint struct {
 	Bytes int64 `json:"bytes"`
 	// FirstSeq is the first line that retention has not removed.
 	FirstSeq uint64 `json:"first_seq"`
-	// File is the first line of the file that contains the checkpoint, and thereby its name.
-	File uint64 `json:"file"`
+	// File is the first line of the file that contains the checkpoint, and thereby its name. It is 0 in
+	// format 0, which commit 9e9b5447 writes, and which has no Usage either.
+	File uint64 `json:"file,omitempty"`
 	// Usage is set on the first line of a file, and describes the previous file.
 	Usage     map[string][]Run  `json:"usage,omitempty"`
 	Key       ed25519.PublicKey `json:"key"`
@@ -163,6 +164,9 @@ func (c Checkpoint) String() string {
 	b, _ := json.Marshal(c) // fails only for a time that RFC 3339 cannot express
 	return string(b)
 }
+
+// belongsIn reports whether the checkpoint may be in the file that starts with the given line.
+func (c Checkpoint) belongsIn(file uint64) bool { return c.File == file || c.File == 0 }
 
 // message returns the bytes that are signed.
 func (c Checkpoint) message() []byte {

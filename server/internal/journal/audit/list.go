@@ -69,6 +69,9 @@ func (l *Log) List(q Query) (Page, error) {
 	tokenPrefix := l.config.NodeID + "/" + q.Category.String() + "/"
 	if q.PageToken != "" {
 		rest, ok := strings.CutPrefix(q.PageToken, tokenPrefix)
+		if strings.Count(rest, "/") == 1 { // format 0 has no second pass
+			rest += "/false"
+		}
 		if _, err := fmt.Sscanf(rest, "%d/%d/%t", &s.at.file, &s.at.offset, &s.at.copies); err != nil || !ok || s.at.offset < 0 {
 			return Page{}, ErrPageToken
 		}

@@ -114,7 +114,7 @@ func (c *chain) checkOwn(p *Checkpoint, file uint64) error {
 		return fmt.Errorf("the file belongs to the %s log of node %s in cluster %s", p.Category, p.Node, p.Cluster)
 	case !p.signedBy(c.publicKey()):
 		return errors.New("the last checkpoint is not signed with this node's key")
-	case p.File != file:
+	case !p.belongsIn(file):
 		return errMoved
 	}
 	return nil

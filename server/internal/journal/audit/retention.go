@@ -226,6 +226,12 @@ func (c *chain) closedFiles(files []uint64, h *head) (closed []closedFile) {
 			if f.end == nil {
 				continue
 			}
+			if f.end.File == 0 { // in format 0, only the first line proves the name
+				if first := c.ownCheckpoint(seq, initialCheckpoint); first == nil || first.Seq+1 != seq {
+					continue
+				}
+				f.end.File = seq
+			}
 			start := c.ownCheckpoint(f.next(), initialCheckpoint)
 			if start == nil || start.Seq != f.end.Seq+1 {
 				continue

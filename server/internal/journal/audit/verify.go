@@ -138,6 +138,10 @@ func (v *verifier) verifyCategory(dirs []string, category activity.Category) err
 	if p := findDisagreement(intact); p != nil {
 		v.Problems = append(v.Problems, *p)
 	}
+	if r, found := mixedFormats(intact); found {
+		v.Unproven = append(v.Unproven, fmt.Sprintf("only some nodes claim to have recorded entries %d-%d of the %s log with commit 9e9b5447, "+
+			"so their records were not compared with those of the others", r.From, r.To, category))
+	}
 	for _, r := range uncovered(intact, v.inherited) {
 		v.Missing = append(v.Missing, Missing{category.String(), r})
 	}

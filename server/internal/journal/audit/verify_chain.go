@@ -35,6 +35,7 @@ type chainReader struct {
 	first, last *Checkpoint
 	exported    map[uint64][]Checkpoint // by Seq; removed when found
 	misplaced   *Problem                // the first copy of an entry that the chain covers
+	format0End  uint64                  // last Raft index that a checkpoint of format 0 covers
 	inherited   uint64                  // last Raft index before the recovery with which the chain starts, or 0
 }
 
@@ -100,7 +101,7 @@ func (r *chainReader) lines() iter.Seq2[line, error] {
 				if err == nil {
 					l, err = end.follow(raw)
 				}
-				if err == nil && (r.at.Line == 1 && l.seq != f.seq || l.checkpoint != nil && l.checkpoint.File != f.seq) {
+				if err == nil && (r.at.Line == 1 && l.seq != f.seq || l.checkpoint != nil && !l.checkpoint.belongsIn(f.seq)) {
 					err = errMoved
 				}
 				if !yield(l, err) {
@@ -207,6 +208,9 @@ func (r *chainReader) checkCheckpoint(c *Checkpoint, trust Trust) error {
 		r.Exported = e.Time
 	}
 	delete(r.exported, c.Seq)
+	if c.File == 0 {
+		r.format0End = c.Index
+	}
 	r.last = c
 	return nil
 }

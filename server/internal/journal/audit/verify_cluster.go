@@ -72,8 +72,18 @@ func (c *cursor) covers(index uint64) bool {
 	return slices.ContainsFunc(c.ranges, func(r Range) bool { return r.From <= index && index <= r.To })
 }
 
+// mixedFormats returns the entries that some of the chains have in format 0, and others in a later one.
+func mixedFormats(chains []*chainReader) (_ Range, found bool) {
+	mixed := Range{From: math.MaxUint64}
+	for _, c := range chains {
+		mixed = Range{min(mixed.From, max(c.format0End+1, c.Entries.From)), max(mixed.To, c.format0End)}
+	}
+	return mixed, mixed.From <= mixed.To
+}
+
 // findDisagreement merges the chains by Raft index, and returns the first place where two of them
 // cover an entry but have different records for it. This exposes a change made with a node's key.
+// Format 0 has other records for some entries, so it is compared only with itself.
 func findDisagreement(chains []*chainReader) *Problem {
 	if len(chains) < 2 {
 		return nil
@@ -97,9 +107,15 @@ func findDisagreement(chains []*chainReader) *Problem {
 				return p
 			}
 		}
-		lowest := slices.MinFunc(cursors, func(a, b *cursor) int { return cmp.Compare(a.index, b.index) })
-		index = lowest.index
+		index = slices.MinFunc(cursors, func(a, b *cursor) int { return cmp.Compare(a.index, b.index) }).index
 		for _, c := range cursors {
+			i := slices.IndexFunc(cursors, func(other *cursor) bool {
+				return other.index == index && (index <= other.format0End) == (index <= c.format0End)
+			})
+			if i < 0 {
+				continue
+			}
+			lowest := cursors[i]
 			if (c.index == index || c.covers(index)) && c.members != lowest.members {
 				return &Problem{c.at.File, c.at.Line, fmt.Sprintf("nodes %s and %s disagree about entry %d: compare %s",
 					c.Node, lowest.Node, index, lowest.at.location())}

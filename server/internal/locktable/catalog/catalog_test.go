@@ -42,7 +42,7 @@ func (f *fixture) expect(changes string) {
 
 func (f *fixture) create(token APIToken, want error, changes string) {
 	f.t.Helper()
-	if created, err := f.CreateToken(token); !errors.Is(err, want) || created != strings.Contains(changes, "add") {
+	if created, err := f.CreateToken(token, true); !errors.Is(err, want) || created != strings.Contains(changes, "add") {
 		f.t.Errorf("CreateToken(%s) = %t, %v; want the error %v", token.ID, created, err, want)
 	}
 	f.expect(changes)

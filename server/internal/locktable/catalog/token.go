@@ -46,8 +46,8 @@ func (c *Catalog) RevokedTokens() (ids []string) {
 
 // CreateToken stores a token. If it has the ID, name and hash of a known one, the call is a retry and changes
 // nothing, so a revoked token stays revoked. Otherwise it first deletes a few expired tokens (HF-15.4),
-// even if it then returns ErrTooManyTokens.
-func (c *Catalog) CreateToken(token APIToken) (created bool, err error) {
+// even if it then returns ErrTooManyTokens. retainExpired spares those that have expired recently, while there is room.
+func (c *Catalog) CreateToken(token APIToken, retainExpired bool) (created bool, err error) {
 	if existing := c.tokens[token.ID]; existing != nil {
 		if existing.Hash != token.Hash || existing.Name != token.Name {
 			return false, ErrTokenExists
@@ -55,7 +55,7 @@ func (c *Catalog) CreateToken(token APIToken) (created bool, err error) {
 		return false, nil
 	}
 	cutoff := token.CreatedAt
-	if c.ownTokens() < c.maxTokens {
+	if retainExpired && c.ownTokens() < c.maxTokens {
 		cutoff -= ExpiredTokenRetentionMillis
 	}
 	c.prune(cutoff)

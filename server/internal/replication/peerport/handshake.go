@@ -21,6 +21,7 @@ const (
 
 	flagAuthenticates = 1 << 0
 	flagStanding      = 1 << 1 // the first of Standing.bits
+	flagMarked        = 1 << 5 // see hello.marked
 )
 
 // Kind selects the protocol of a connection.
@@ -57,6 +58,7 @@ type hello struct {
 
 	authenticates bool // see Config.AuthenticatesClients
 	standing      Standing
+	marked        bool // the build is later than commit 810b1277
 }
 
 func (h hello) write(w io.Writer) error {
@@ -73,6 +75,9 @@ func (h hello) write(w io.Writer) error {
 	var flags byte
 	if h.authenticates {
 		flags |= flagAuthenticates
+	}
+	if h.marked {
+		flags |= flagMarked
 	}
 	for i, set := range h.standing.bits() {
 		if *set {
@@ -106,7 +111,7 @@ func readHello(r io.Reader) (hello, error) {
 	}
 	var flags [1]byte
 	_, err = io.ReadFull(r, flags[:])
-	h.authenticates = flags[0]&flagAuthenticates != 0
+	h.authenticates, h.marked = flags[0]&flagAuthenticates != 0, flags[0]&flagMarked != 0
 	for i, set := range h.standing.bits() {
 		*set = flags[0]&(flagStanding<<i) != 0
 	}
@@ -157,6 +162,7 @@ type HandshakeError struct {
 	Theirs  string // the peer's counterpart to Ours
 	Node    string // the peer's node ID
 	peer    Peer
+	status  status
 	message string
 }
 
@@ -190,7 +196,7 @@ const (
 )
 
 func newHandshakeError(addr string, ours, theirs hello) error {
-	e := &HandshakeError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node, peer: theirs.peer()}
+	e := &HandshakeError{Addr: addr, Ours: ours.cluster, Theirs: theirs.cluster, Node: theirs.node, peer: theirs.peer(), status: status(theirs.kind)}
 	peer := fmt.Sprintf("node %s at %s", theirs.node, addr)
 	switch status(theirs.kind) {
 	case statusForeignCluster:
@@ -222,28 +228,28 @@ func describeAuthMismatch(peer string, theirs hello) string {
 
 // clientHandshake performs the dialer's side of the handshake. If node is not empty, the peer must
 // have that ID.
-func clientHandshake(conn net.Conn, node, addr string, ours hello, deadline time.Time) error {
+func clientHandshake(conn net.Conn, node, addr string, ours hello, deadline time.Time) (hello, error) {
 	if err := conn.SetDeadline(deadline); err != nil {
-		return err
+		return hello{}, err
 	}
 	if err := ours.write(conn); err != nil {
-		return fmt.Errorf("send handshake to %s: %w", addr, err)
+		return hello{}, fmt.Errorf("send handshake to %s: %w", addr, err)
 	}
 	theirs, err := readHello(conn)
 	if errors.Is(err, errNotPeer) {
-		return fmt.Errorf("%s is not the peer port of a holdfast node: %w", addr, err)
+		return hello{}, fmt.Errorf("%s is not the peer port of a holdfast node: %w", addr, err)
 	}
 	if err != nil {
-		return fmt.Errorf("read handshake from %s: %w", addr, err)
+		return hello{}, fmt.Errorf("read handshake from %s: %w", addr, err)
 	}
-	if status(theirs.kind) != statusOK {
-		return newHandshakeError(addr, ours, theirs)
+	if status(theirs.kind) != statusOK || Kind(ours.kind) == kindProbe {
+		return hello{}, newHandshakeError(addr, ours, theirs)
 	}
 	if node != "" && theirs.node != node {
-		return &HandshakeError{Addr: addr, Code: codeWrongNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
+		return hello{}, &HandshakeError{Addr: addr, Code: codeWrongNode, Ours: node, Theirs: theirs.node, Node: theirs.node,
 			message: fmt.Sprintf("found node %s at %s, expected node %s", theirs.node, addr, node)}
 	}
-	return conn.SetDeadline(time.Time{})
+	return theirs, conn.SetDeadline(time.Time{})
 }
 
 // looksLikeHTTP detects an HTTP client that connected to the peer port by mistake.

@@ -81,6 +81,17 @@ func (l *listener) Close() error {
 	return nil
 }
 
+// disconnect closes the connections with the nodes that match.
+func (l *listener) disconnect(match func(node string) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.open {
+		if match(c.node) {
+			_ = c.Conn.Close()
+		}
+	}
+}
+
 // Addr implements net.Listener.
 func (l *listener) Addr() net.Addr { return l.addr }
 

@@ -107,6 +107,8 @@ type Port struct {
 	// selfDials counts inbound handshakes that carry this node's own ID; see HasCloneAt.
 	selfDials atomic.Uint64
 
+	v0 v0Peers
+
 	handshakes chan struct{}
 	pending    pendingConns
 	closed     chan struct{}
@@ -361,6 +363,9 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 		p.selfDials.Add(1)
 	}
 	result := checkHello(theirs, p.ClusterID(), p.authenticates)
+	if result == statusOK && p.v0.includes(theirs) {
+		return hello{}, p.refuseV0(conn, theirs)
+	}
 	reply := p.hello(byte(result))
 	err = reply.write(conn)
 	if result == statusForeignCluster && p.onForeign != nil {
@@ -381,7 +386,7 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 }
 
 func (p *Port) hello(kind byte) hello {
-	return hello{version: version, kind: kind, cluster: p.ClusterID(), node: p.node, authenticates: p.authenticates, standing: p.standing()}
+	return hello{version: version, kind: kind, cluster: p.ClusterID(), node: p.node, authenticates: p.authenticates, standing: p.standing(), marked: true}
 }
 
 // dial connects and performs the handshake. If node is not empty, the peer must have that ID.
@@ -400,7 +405,10 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	deadline, _ := ctx.Deadline()
 	stop := closeOn(ctx.Done(), conn)
 	if conn, err = p.dialTLS(conn, deadline); err == nil {
-		err = clientHandshake(conn, node, address, ours, deadline)
+		var theirs hello
+		if theirs, err = clientHandshake(conn, node, address, ours, deadline); err == nil {
+			err = p.checkNotV0(ctx, address, theirs)
+		}
 	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)

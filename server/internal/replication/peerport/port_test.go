@@ -192,7 +192,7 @@ func TestHandshakeRejectsOtherVersion(t *testing.T) {
 	}
 	defer func() { _ = c.Close() }()
 	ours := hello{version: 9, kind: byte(kindRaft), cluster: "c1", node: "b"}
-	err = clientHandshake(c, "", a.Addr(), ours, time.Now().Add(time.Minute))
+	_, err = clientHandshake(c, "", a.Addr(), ours, time.Now().Add(time.Minute))
 	var rejected *HandshakeError
 	if !errors.As(err, &rejected) || rejected.Code != codeVersion || rejected.Theirs != "1" || rejected.Ours != "9" {
 		t.Fatalf("got %v", err)
@@ -206,7 +206,7 @@ func TestHandshakeRejectsUnknownKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	err = clientHandshake(c, "", a.Addr(), hello{version: version, kind: 7, cluster: "c1"}, time.Now().Add(time.Minute))
+	_, err = clientHandshake(c, "", a.Addr(), hello{version: version, kind: 7, cluster: "c1"}, time.Now().Add(time.Minute))
 	var rejected *HandshakeError
 	if !errors.As(err, &rejected) || rejected.Code != codeKind {
 		t.Fatalf("got %v", err)

@@ -60,6 +60,7 @@ func ApplyEntry(table *locktable.Table, index uint64, e logcodec.Entry, skipBloc
 			err = newEntryError(table, index, e.Commands, p)
 		}
 	}()
+	table.DetectV0(e.Commands)
 	effects = table.Apply(locktable.Batch{Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: skipBlockers})
 	panicForOwner(failpoint.PanicInTable, e.Commands)
 	return effects, nil

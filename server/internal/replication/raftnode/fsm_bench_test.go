@@ -77,7 +77,7 @@ const (
 
 func newWorkload(b *testing.B, held int) *workload {
 	l := &workload{b: b, replica: replica{table: locktable.New()}}
-	commands := []locktable.Command{&locktable.Bootstrap{ClusterID: "bench"}}
+	commands := []locktable.Command{&locktable.Bootstrap{ClusterID: "bench", TokenFloor: uint64(locktable.FirstToken(0) - 1)}}
 	for range clientSessions + held/100 {
 		commands = append(commands, &locktable.OpenSession{Namespace: "default", TTL: 86_400_000})
 	}

@@ -49,7 +49,7 @@ func (n *Node) establishLeadership() bool {
 	failpoint.Reach("after-barrier")
 	n.guard.CaughtUp(guardHost{n}.State().Last)
 	// Retry here, because a single node never steps down and would get no second chance.
-	for !n.ensureBootstrapped() {
+	for !n.ensureBootstrapped() || !n.ensureMigrated() {
 		select {
 		case <-time.After(retryInterval):
 		case <-n.stopped:

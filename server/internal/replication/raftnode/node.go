@@ -46,6 +46,8 @@ type Config struct {
 	// FirstCommands returns the commands of a cluster's first entry. It may block, and may be called before Open
 	// returns. By default, the entry has only the given command, with this node's clock as the token floor.
 	FirstCommands func(*locktable.Bootstrap) []locktable.Command
+	// OnV0, if set, is called before Raft starts if the directory has data of commit 9e9b5447 (HF-10.20).
+	OnV0 func()
 	// ClusterID and NodeID, if set, must match the directory.
 	ClusterID string
 	NodeID    string

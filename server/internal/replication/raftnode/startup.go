@@ -52,6 +52,9 @@ func (n *Node) open(cfg Config) error {
 	if err := store.Sync(); err != nil {
 		return err
 	}
+	if err := n.reportV0(logs, cfg.OnV0); err != nil {
+		return err
+	}
 	conf := n.raftConfig()
 	n.alone = n.startsAlone(logs)
 	if n.alone {

@@ -57,7 +57,7 @@ func NewOpener(config Config) *Opener { return &Opener{config: config} }
 // with the highest semantics version and in the grace period, unless a member is known to be too old for that.
 func (o *Opener) Bootstrap(ctx context.Context, first *locktable.Bootstrap) []locktable.Command {
 	members := o.survey(ctx, func(members []Member) bool { return all(members, isUp) })
-	first.TokenFloor = o.floor(members)
+	first.TokenFloor = max(o.floor(members), uint64(locktable.FirstToken(0)-1)) // 0 would mean semantics version 0
 	if slices.ContainsFunc(members, isOld) {
 		return []locktable.Command{first}
 	}

@@ -27,7 +27,7 @@ func ReadTable(src io.Reader) (header Header, table *locktable.Table, err error)
 	if err != nil {
 		return header, nil, err
 	}
-	table, err = locktable.Restore(frames)
+	table, err = locktable.RestoreStored(locktable.DefaultTuning, frames)
 	if err == nil {
 		_, err = io.Copy(io.Discard, frames) // verifies the trailer
 	}
