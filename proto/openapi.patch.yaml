@@ -62,6 +62,7 @@ components:
     holdfast.v1.GrantRef: {required: [grantId]}
     holdfast.v1.PromoteMemberRequest: {required: [nodeId]}
     holdfast.v1.ReleaseRequest: {required: [grantId]}
+    holdfast.v1.ReadmitMemberRequest: {required: [nodeId]}
     holdfast.v1.RemoveMemberRequest: {required: [nodeId]}
     holdfast.v1.RenewRequest: {required: [grantId]}
     holdfast.v1.RenewSessionRequest: {required: [sessionId]}

@@ -322,4 +322,5 @@ def change_members(api):
     api.call("PromoteMember", node)
     api.call("RemoveMember", node)
     api.call("EndGracePeriod")
+    api.call("ReadmitMember", node)
     api.call("TransferLeadership")

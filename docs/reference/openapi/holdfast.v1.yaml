@@ -4755,6 +4755,22 @@ components:
       title: QuotaUsage
       additionalProperties: false
       description: QuotaUsage is what one namespace or principal uses of its quota (HF-16.1).
+    holdfast.v1.ReadmitMemberRequest:
+      type: object
+      properties:
+        nodeId:
+          type: string
+          title: node_id
+          description: Node ID or name of the member. Required.
+      title: ReadmitMemberRequest
+      additionalProperties: false
+      description: ReadmitMemberRequest identifies a removed member.
+      required: [nodeId]
+    holdfast.v1.ReadmitMemberResponse:
+      type: object
+      title: ReadmitMemberResponse
+      additionalProperties: false
+      description: ReadmitMemberResponse confirms that the certificate is valid again.
     holdfast.v1.ReleaseCause:
       type: string
       title: ReleaseCause
@@ -7187,12 +7203,52 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.PromoteStandbyResponse'
+  /holdfast.v1.ClusterService/ReadmitMember:
+    post:
+      tags:
+        - ClusterService
+      summary: ReadmitMember
+      description: |-
+        ReadmitMember undoes the revocation of a removed member's certificate, with which a node can
+         then join as a new member (HF-13.9).
+      operationId: ClusterService_ReadmitMember
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ReadmitMemberRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ReadmitMemberResponse'
   /holdfast.v1.ClusterService/RemoveMember:
     post:
       tags:
         - ClusterService
       summary: RemoveMember
-      description: RemoveMember removes a node from the cluster.
+      description: |-
+        RemoveMember removes a node from the cluster. With TLS, it also revokes the node's certificate
+         unless another member uses it, and accepts a former member for that purpose (HF-13.9).
       operationId: ClusterService_RemoveMember
       parameters:
         - name: Connect-Protocol-Version

@@ -12,8 +12,8 @@ import (
 func TestEveryRPCIsClassified(t *testing.T) {
 	changesState := []string{"AbortMove", "Acquire", "AddMember", "Cancel", "ClearRollback", "ClearTombstone", "CloseSession", "Convert", "CreateToken",
 		"EndGracePeriod", "Execute", "ForceReconcile", "ForgetCluster", "Freeze", "MoveNamespace", "OpenSession", "PromoteMember",
-		"PromoteStandby", "Release", "RemoveMember", "Renew", "RenewSession", "RequestRelease", "RevokeGrant", "RevokeSession", "RevokeToken",
-		"RotateEncryptionKeys", "SetPolicy", "Thaw", "TransferLeadership"}
+		"PromoteStandby", "ReadmitMember", "Release", "RemoveMember", "Renew", "RenewSession", "RequestRelease", "RevokeGrant",
+		"RevokeSession", "RevokeToken", "RotateEncryptionKeys", "SetPolicy", "Thaw", "TransferLeadership"}
 	var got []string
 	protoregistry.GlobalFiles.RangeFilesByPackage("holdfast.v1", func(file protoreflect.FileDescriptor) bool {
 		for i := range file.Services().Len() {

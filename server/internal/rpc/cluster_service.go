@@ -121,6 +121,16 @@ func (s clusterService) RemoveMember(
 	return resp.GetRemoveMember(), apierror.ToConnect(err)
 }
 
+func (s clusterService) ReadmitMember(
+	ctx context.Context, req *v1.ReadmitMemberRequest,
+) (*v1.ReadmitMemberResponse, error) {
+	if err := protoconv.CheckNodeID(req.GetNodeId()); err != nil {
+		return nil, apierror.ToConnect(err)
+	}
+	resp, err := s.routeChange(ctx, &peerv1.AdminRequest{Call: &peerv1.AdminRequest_ReadmitMember{ReadmitMember: req}})
+	return resp.GetReadmitMember(), apierror.ToConnect(err)
+}
+
 func (s clusterService) TransferLeadership(
 	ctx context.Context, req *v1.TransferLeadershipRequest,
 ) (*v1.TransferLeadershipResponse, error) {

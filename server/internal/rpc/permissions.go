@@ -83,6 +83,7 @@ var permissions = map[string]permission{
 	api.ClusterServicePromoteStandbyProcedure:     {action: policy.Admin},
 	api.ClusterServiceEndGracePeriodProcedure:     {action: policy.Admin},
 	api.ClusterServiceClearRollbackProcedure:      {action: policy.Operate},
+	api.ClusterServiceReadmitMemberProcedure:      {action: policy.Operate},
 	api.ClusterServiceRemoveMemberProcedure:       {action: policy.Operate},
 	api.ClusterServiceTransferLeadershipProcedure: {action: policy.Operate},
 

@@ -475,6 +475,9 @@ var validationCases = map[string]methodCases{
 	"ClusterService/PromoteMember": {
 		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{}`, invalidArgument, "node_id", ""}},
 	},
+	"ClusterService/ReadmitMember": {
+		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{}`, invalidArgument, "node_id", ""}},
+	},
 	"ClusterService/RemoveMember": {
 		valid: []string{`{"nodeId":"n2"}`}, bad: []badRequest{{`{}`, invalidArgument, "node_id", ""}},
 	},

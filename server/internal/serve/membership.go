@@ -95,7 +95,7 @@ func (s *Server) untilOpen(
 // newMembers requires the Raft node to be open.
 func (s *Server) newMembers(dir *datadir.Dir) *membership.Manager {
 	return membership.New(membership.Config{
-		Node: s.node, Dir: dir, Port: s.port, Peers: s.peers,
+		Node: s.node, Dir: dir, Port: s.port, Peers: s.peers, Keys: s.nodeKeys,
 		Join: s.config.Join, LookupHost: s.config.lookupHost, Bootstrap: s.config.Bootstrap,
 		Promoted:  s.config.Kind == datadir.Standby && s.Kind() == datadir.Regular,
 		Autopilot: s.config.Autopilot,

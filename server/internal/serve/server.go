@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/keyrotation"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership/nodekeys"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
@@ -88,6 +89,7 @@ type Server struct {
 	servingEarly     bool                                 // serveUntilOpen has started the HTTP servers
 	discovery        atomic.Pointer[membership.Discovery] // nil if the node did not need it
 	members          *membership.Manager
+	nodeKeys         *nodekeys.Store  // nil without TLS
 	standby          *standby.Standby // nil unless this node is a standby
 	promotionFailure string           // see standby.Config.Failure
 	rotator          *keyrotation.Rotator
@@ -198,6 +200,9 @@ func (s *Server) open(ctx context.Context) error {
 }
 
 func (s *Server) openPeerPort(dir *datadir.Dir) error {
+	if err := s.openNodeKeys(dir); err != nil {
+		return err
+	}
 	referee := membership.NewReferee(dir)
 	s.referee.Store(referee)
 	port, err := peerport.Listen(peerport.Config{

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership/nodekeys"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 )
 
@@ -22,6 +24,14 @@ func (s *Server) openTLS() (err error) {
 		s.tasks.Go(func() { store.Run(s.background, interval, s.log) })
 	}
 	return nil
+}
+
+// openNodeKeys must precede the peer port, which would otherwise accept revoked certificates (HF-13.9).
+func (s *Server) openNodeKeys(dir *datadir.Dir) (err error) {
+	if s.peerTLS != nil {
+		s.nodeKeys, err = nodekeys.Open(dir.Path(), s.peerTLS)
+	}
+	return err
 }
 
 // withTLS wraps the listener of the client or admin port in TLS, if that is configured.

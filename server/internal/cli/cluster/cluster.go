@@ -24,6 +24,7 @@ func newClusterCommand(env *cmdutil.Env) *cobra.Command {
 	}
 	cmdutil.HelpOnly(cmd)
 	cmd.AddCommand(newEndGraceCommand(env))
+	cmd.AddCommand(newReadmitCommand(env))
 	cmd.AddCommand(newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env), newRemoveCommand(env), &cobra.Command{
 		Use: "transfer [NODE]", Short: "Transfer leadership, optionally to the node with the given name or ID", Args: cobra.MaximumNArgs(1),
 		Example: `  holdfast cluster transfer

@@ -14,20 +14,25 @@ import (
 )
 
 func newRemoveCommand(env *cmdutil.Env) *cobra.Command {
+	var former bool
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "Remove a node by name or ID", Args: cobra.ExactArgs(1),
 		Long: `Remove a member from the cluster. The node shuts down, and can return only as a new member.
+With TLS, its certificate is revoked unless another member uses it.
 
 Removing a voter or a standby needs confirmation. The command shows how many failures the
 remaining voters can tolerate, and refuses a removal that would lose the quorum.`,
 		Example: `  holdfast cluster remove n4`,
-		RunE:    func(cmd *cobra.Command, args []string) error { return removeMember(cmd.Context(), env, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return removeMember(cmd.Context(), env, args[0], former)
+		},
 	}
+	cmd.Flags().BoolVar(&former, "former", false, "revoke the certificate of a node that the leader has already removed")
 	env.AddYesFlag(cmd)
 	return cmd
 }
 
-func removeMember(ctx context.Context, env *cmdutil.Env, node string) error {
+func removeMember(ctx context.Context, env *cmdutil.Env, node string, former bool) error {
 	if err := env.CheckOneCluster(ctx, cmdutil.ClusterCheckGrace); err != nil {
 		return err
 	}
@@ -36,6 +41,9 @@ func removeMember(ctx context.Context, env *cmdutil.Env, node string) error {
 	})
 	if err != nil {
 		return err
+	}
+	if former {
+		return removeFormerMember(ctx, env, status, node)
 	}
 	member, err := findMember(status, node)
 	if err != nil {
@@ -49,7 +57,20 @@ func removeMember(ctx context.Context, env *cmdutil.Env, node string) error {
 		return err
 	}
 	// The name may belong to a replacement by now. The leader checks the quorum again (HF-26.6).
-	request := &holdfastv1.RemoveMemberRequest{NodeId: member.GetNodeId()}
+	return requestRemoval(ctx, env, member.GetNodeId(), node)
+}
+
+func removeFormerMember(ctx context.Context, env *cmdutil.Env, status *holdfastv1.GetStatusResponse, node string) error {
+	for _, m := range status.GetMembers() {
+		if m.GetNodeId() == node || m.GetName() == node {
+			return exit.Usagef("omit --former, or use the ID of the former member", "%s is a member of this cluster", node)
+		}
+	}
+	return requestRemoval(ctx, env, node, node)
+}
+
+func requestRemoval(ctx context.Context, env *cmdutil.Env, id, node string) error {
+	request := &holdfastv1.RemoveMemberRequest{NodeId: id}
 	res, err := cmdutil.Invoke(ctx, env, false, // not idempotent: a retry would not find the member
 		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RemoveMemberResponse, error) {
 			return n.Cluster().RemoveMember(ctx, request)

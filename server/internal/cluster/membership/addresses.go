@@ -20,7 +20,8 @@ import (
 
 // describePeer calls Describe on a node and records the address that it reports.
 func (m *Manager) describePeer(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
-	resp, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: m.node.ID(), PeerAddress: m.port.Addr()})
+	resp, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: m.node.ID(), PeerAddress: m.port.Addr(), NodeKeysSerial: m.keysSerial()})
+	m.learnKeys(resp.GetNodeKeys())
 	m.learnAddress(resp.GetNodeId(), resp.GetPeerAddress())
 	return resp, err
 }

@@ -169,6 +169,9 @@ func (m *Manager) watchRemoval(ctx context.Context) {
 			continue
 		}
 		leader, err := m.findLeader(ctx)
+		if m.port.WasRemoved() { // its certificate is revoked, so it cannot ask
+			m.node.Removed()
+		}
 		if err != nil {
 			continue
 		}

@@ -79,13 +79,18 @@ func (m *Manager) Promote(ctx context.Context, node string) error {
 }
 
 // Remove removes the member with the given ID or name. It rejects a removal that would leave no working
-// quorum, since undoing it would need one (HF-26.6).
+// quorum, since undoing it would need one (HF-26.6). It then revokes the member's certificate, which is all that it
+// does for a former member (HF-13.9).
 func (m *Manager) Remove(ctx context.Context, node string) error {
 	nodeID, err := ResolveNode(m.node.Members(), node)
 	if err != nil {
 		return err
 	}
 	return m.changes.exclusively(ctx, func() error {
+		seen := m.surveyKeys(ctx)
+		if former := m.formerMember(nodeID); former != "" && !m.node.Has(nodeID) {
+			return m.revoke(ctx, former, seen)
+		}
 		if m.IsVoter(nodeID) && m.CountVoters() > 1 {
 			minApplied := max(m.node.AppliedIndex(), maxReadyLag) - maxReadyLag
 			m.poll(ctx)
@@ -96,7 +101,10 @@ func (m *Manager) Remove(ctx context.Context, node string) error {
 					"restart or remove the unreachable members first")
 			}
 		}
-		return m.toAPIError(m.node.Remove(ctx, nodeID), nodeID)
+		if err := m.node.Remove(ctx, nodeID); err != nil {
+			return m.toAPIError(err, nodeID)
+		}
+		return m.revoke(ctx, nodeID, seen)
 	})
 }
 

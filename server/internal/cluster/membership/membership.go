@@ -19,6 +19,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership/nodekeys"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -41,6 +42,8 @@ type Config struct {
 	Dir   *datadir.Dir
 	Port  *peerport.Port
 	Peers *Peers
+	// Keys is the exception: it is nil without TLS.
+	Keys *nodekeys.Store
 
 	// Join lists the host:port peer addresses in --join, and LookupHost resolves their names.
 	Join       []string
@@ -106,6 +109,9 @@ func (m *Manager) Start(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() { m.watchIncarnations(ctx) })
 	wg.Go(func() { m.runAutopilot(ctx) })
 	wg.Go(func() { m.node.CheckHashes(ctx, hashCheckInterval, m.fetchHashes) })
+	if m.config.Keys != nil {
+		wg.Go(func() { m.trackKeys(ctx) })
+	}
 	if m.logForeignNodes {
 		wg.Go(func() { m.findForeignNodes(ctx) })
 	}

@@ -25,6 +25,7 @@ func (m *Manager) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse
 		initial = append(initial, &peerv1.Founder{NodeId: f.ID, PeerAddress: f.Address})
 	}
 	return &peerv1.DescribeResponse{
+		NodeKeys:            m.keysAfter(req.GetNodeKeysSerial()),
 		Founders:            initial,
 		ClusterId:           m.node.ClusterID(),
 		Epoch:               m.node.Incarnation().Epoch,

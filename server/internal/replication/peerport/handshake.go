@@ -47,6 +47,8 @@ const (
 	statusAuthMismatch   status = 5
 	statusTLSMismatch    status = 6
 	statusProbed         status = 7
+	statusRevoked        status = 8
+	statusRemoved        status = 9 // revoked, and the dialer is the removed member itself
 )
 
 // hello is the handshake message in both directions.
@@ -211,6 +213,9 @@ func newHandshakeError(addr string, ours, theirs hello) error {
 		e.Code, e.message = codeSecurity, describeAuthMismatch(peer, theirs)
 	case statusTLSMismatch:
 		e.Code, e.message = codeSecurity, fmt.Sprintf("handshake with %s: %v", addr, errPeerWithTLS)
+	case statusRevoked, statusRemoved:
+		e.Code = codeSecurity
+		e.message = fmt.Sprintf("%s refuses this node's certificate, which was revoked with the removal of a member; %s", peer, revokedRemedy)
 	case statusNoCluster:
 		e.Code = codeNoCluster
 		e.message = fmt.Sprintf("%s rejected the connection: both nodes must have joined a cluster", peer)

@@ -107,7 +107,8 @@ type Port struct {
 	// selfDials counts inbound handshakes that carry this node's own ID; see HasCloneAt.
 	selfDials atomic.Uint64
 
-	v0 v0Peers
+	v0      v0Peers
+	removed atomic.Bool // see WasRemoved
 
 	handshakes chan struct{}
 	pending    pendingConns
@@ -353,6 +354,9 @@ func (p *Port) serverHandshake(conn net.Conn) (hello, error) {
 	if err != nil {
 		return hello{}, err
 	}
+	if err := p.refuseRevoked(conn, theirs); err != nil {
+		return hello{}, err
+	}
 	if p.ClusterID() == "" && theirs.cluster != "" {
 		select {
 		case p.contactedBy <- theirs.cluster:
@@ -405,6 +409,9 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	deadline, _ := ctx.Deadline()
 	stop := closeOn(ctx.Done(), conn)
 	if conn, err = p.dialTLS(conn, deadline); err == nil {
+		_, err = p.checkRevoked(conn)
+	}
+	if err == nil {
 		var theirs hello
 		if theirs, err = clientHandshake(conn, node, address, ours, deadline); err == nil {
 			err = p.checkNotV0(ctx, address, theirs)
@@ -416,6 +423,9 @@ func (p *Port) dial(ctx context.Context, kind Kind, node, address string) (net.C
 	var rejected *HandshakeError
 	if errors.As(err, &rejected) && rejected.Foreign() && p.onForeign != nil {
 		p.onForeign(Encounter{Self: ours.peer(), Other: rejected.peer, Dialed: true, Addr: address, Raft: kind == kindRaft})
+	}
+	if rejected != nil && rejected.status == statusRemoved && rejected.Theirs == ours.cluster {
+		p.removed.Store(true)
 	}
 	if err != nil {
 		_ = conn.Close()

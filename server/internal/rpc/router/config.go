@@ -80,6 +80,7 @@ type Members interface {
 	Move(ctx context.Context, nodeID, peerAddr string) error
 	Promote(ctx context.Context, nodeID string) error
 	Remove(ctx context.Context, nodeID string) error
+	Readmit(ctx context.Context, nodeID string) error
 	Transfer(ctx context.Context, nodeID string) (leaderID string, err error)
 }
 

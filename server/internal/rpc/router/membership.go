@@ -81,6 +81,8 @@ func describeMembershipChange(req *peerv1.AdminRequest) (action, target string) 
 		return "member.promote", call.PromoteMember.GetNodeId()
 	case *peerv1.AdminRequest_RemoveMember:
 		return "member.remove", call.RemoveMember.GetNodeId()
+	case *peerv1.AdminRequest_ReadmitMember:
+		return "member.readmit", call.ReadmitMember.GetNodeId()
 	case *peerv1.AdminRequest_TransferLeadership:
 		return "leader.transfer", call.TransferLeadership.GetNodeId()
 	}
@@ -110,6 +112,9 @@ func (r *Router) changeMembership(ctx context.Context, req *peerv1.AdminRequest)
 	case *peerv1.AdminRequest_RemoveMember:
 		err = r.Members.Remove(ctx, call.RemoveMember.GetNodeId())
 		resp.Reply = &peerv1.AdminResponse_RemoveMember{RemoveMember: &v1.RemoveMemberResponse{}}
+	case *peerv1.AdminRequest_ReadmitMember:
+		err = r.Members.Readmit(ctx, call.ReadmitMember.GetNodeId())
+		resp.Reply = &peerv1.AdminResponse_ReadmitMember{ReadmitMember: &v1.ReadmitMemberResponse{}}
 	case *peerv1.AdminRequest_TransferLeadership:
 		transfer := &v1.TransferLeadershipResponse{}
 		transfer.LeaderId, err = r.Members.Transfer(ctx, call.TransferLeadership.GetNodeId())

@@ -39,6 +39,8 @@ type Store struct {
 	reloadFailed atomic.Bool
 	failures     atomic.Uint64
 
+	revoked atomic.Pointer[map[Key]string] // see Revoke
+
 	conns sync.Map // *trackedConn to its verified chains
 }
 

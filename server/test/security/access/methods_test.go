@@ -85,6 +85,7 @@ var methodCases = map[string]methodCase{
 	"ClusterService/TransferLeadership": {allowed: "operate", request: `{"nodeId":"$third"}`, harmless: `{"nodeId":"n1"}`},
 	"ClusterService/EndGracePeriod":     {allowed: "admin"},
 	"ClusterService/PromoteStandby":     {allowed: "admin", fails: connect.CodeInvalidArgument},
+	"ClusterService/ReadmitMember":      {allowed: "operate", request: `{"nodeId":"absent"}`, fails: connect.CodeInvalidArgument},
 	"ClusterService/RemoveMember": {
 		allowed: "operate", request: `{"nodeId":"$third"}`, harmless: `{"nodeId":"absent"}`, fails: connect.CodeInvalidArgument,
 	},

@@ -1697,6 +1697,89 @@ func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
 	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
+// ReadmitMemberRequest identifies a removed member.
+type ReadmitMemberRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Node ID or name of the member. Required.
+	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadmitMemberRequest) Reset() {
+	*x = ReadmitMemberRequest{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadmitMemberRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadmitMemberRequest) ProtoMessage() {}
+
+func (x *ReadmitMemberRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadmitMemberRequest.ProtoReflect.Descriptor instead.
+func (*ReadmitMemberRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ReadmitMemberRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// ReadmitMemberResponse confirms that the certificate is valid again.
+type ReadmitMemberResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadmitMemberResponse) Reset() {
+	*x = ReadmitMemberResponse{}
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadmitMemberResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadmitMemberResponse) ProtoMessage() {}
+
+func (x *ReadmitMemberResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadmitMemberResponse.ProtoReflect.Descriptor instead.
+func (*ReadmitMemberResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{22}
+}
+
 // TransferLeadershipRequest selects the next leader.
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1708,7 +1791,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1803,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[21]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1816,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TransferLeadershipRequest) GetNodeId() string {
@@ -1754,7 +1837,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1766,7 +1849,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[22]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1779,7 +1862,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -1805,7 +1888,7 @@ type StandbyStatus struct {
 
 func (x *StandbyStatus) Reset() {
 	*x = StandbyStatus{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[23]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1900,7 @@ func (x *StandbyStatus) String() string {
 func (*StandbyStatus) ProtoMessage() {}
 
 func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[23]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1913,7 @@ func (x *StandbyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyStatus.ProtoReflect.Descriptor instead.
 func (*StandbyStatus) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StandbyStatus) GetLag() *durationpb.Duration {
@@ -1873,7 +1956,7 @@ type PromoteStandbyRequest struct {
 
 func (x *PromoteStandbyRequest) Reset() {
 	*x = PromoteStandbyRequest{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[24]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1885,7 +1968,7 @@ func (x *PromoteStandbyRequest) String() string {
 func (*PromoteStandbyRequest) ProtoMessage() {}
 
 func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[24]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1898,7 +1981,7 @@ func (x *PromoteStandbyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyRequest.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PromoteStandbyRequest) GetGrace() *durationpb.Duration {
@@ -1957,7 +2040,7 @@ type PromoteStandbyResponse struct {
 
 func (x *PromoteStandbyResponse) Reset() {
 	*x = PromoteStandbyResponse{}
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[25]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2052,7 @@ func (x *PromoteStandbyResponse) String() string {
 func (*PromoteStandbyResponse) ProtoMessage() {}
 
 func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_cluster_proto_msgTypes[25]
+	mi := &file_holdfast_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2065,7 @@ func (x *PromoteStandbyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteStandbyResponse.ProtoReflect.Descriptor instead.
 func (*PromoteStandbyResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_holdfast_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PromoteStandbyResponse) GetNodeId() string {
@@ -2142,7 +2225,10 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x15PromoteMemberResponse\".\n" +
 	"\x13RemoveMemberRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x16\n" +
-	"\x14RemoveMemberResponse\"4\n" +
+	"\x14RemoveMemberResponse\"/\n" +
+	"\x14ReadmitMemberRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"\x17\n" +
+	"\x15ReadmitMemberResponse\"4\n" +
 	"\x19TransferLeadershipRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"9\n" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
@@ -2184,14 +2270,15 @@ const file_holdfast_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13MEMBER_KIND_REGULAR\x10\x01\x12\x17\n" +
 	"\x13MEMBER_KIND_GATEWAY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_KIND_STANDBY\x10\x032\xe5\x06\n" +
+	"\x13MEMBER_KIND_STANDBY\x10\x032\xbd\a\n" +
 	"\x0eClusterService\x12J\n" +
 	"\tGetStatus\x12\x1d.holdfast.v1.GetStatusRequest\x1a\x1e.holdfast.v1.GetStatusResponse\x12G\n" +
 	"\bDiagnose\x12\x1c.holdfast.v1.DiagnoseRequest\x1a\x1d.holdfast.v1.DiagnoseResponse\x12P\n" +
 	"\vAwaitLeader\x12\x1f.holdfast.v1.AwaitLeaderRequest\x1a .holdfast.v1.AwaitLeaderResponse\x12J\n" +
 	"\tAddMember\x12\x1d.holdfast.v1.AddMemberRequest\x1a\x1e.holdfast.v1.AddMemberResponse\x12V\n" +
 	"\rPromoteMember\x12!.holdfast.v1.PromoteMemberRequest\x1a\".holdfast.v1.PromoteMemberResponse\x12S\n" +
-	"\fRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12e\n" +
+	"\fRemoveMember\x12 .holdfast.v1.RemoveMemberRequest\x1a!.holdfast.v1.RemoveMemberResponse\x12V\n" +
+	"\rReadmitMember\x12!.holdfast.v1.ReadmitMemberRequest\x1a\".holdfast.v1.ReadmitMemberResponse\x12e\n" +
 	"\x12TransferLeadership\x12&.holdfast.v1.TransferLeadershipRequest\x1a'.holdfast.v1.TransferLeadershipResponse\x12Y\n" +
 	"\x0eEndGracePeriod\x12\".holdfast.v1.EndGracePeriodRequest\x1a#.holdfast.v1.EndGracePeriodResponse\x12Y\n" +
 	"\x0ePromoteStandby\x12\".holdfast.v1.PromoteStandbyRequest\x1a#.holdfast.v1.PromoteStandbyResponse\x12V\n" +
@@ -2210,7 +2297,7 @@ func file_holdfast_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_holdfast_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_holdfast_v1_cluster_proto_goTypes = []any{
 	(FindingSeverity)(0),               // 0: holdfast.v1.FindingSeverity
 	(MemberRole)(0),                    // 1: holdfast.v1.MemberRole
@@ -2236,73 +2323,77 @@ var file_holdfast_v1_cluster_proto_goTypes = []any{
 	(*PromoteMemberResponse)(nil),      // 21: holdfast.v1.PromoteMemberResponse
 	(*RemoveMemberRequest)(nil),        // 22: holdfast.v1.RemoveMemberRequest
 	(*RemoveMemberResponse)(nil),       // 23: holdfast.v1.RemoveMemberResponse
-	(*TransferLeadershipRequest)(nil),  // 24: holdfast.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 25: holdfast.v1.TransferLeadershipResponse
-	(*StandbyStatus)(nil),              // 26: holdfast.v1.StandbyStatus
-	(*PromoteStandbyRequest)(nil),      // 27: holdfast.v1.PromoteStandbyRequest
-	(*PromoteStandbyResponse)(nil),     // 28: holdfast.v1.PromoteStandbyResponse
-	(*ClusterRef)(nil),                 // 29: holdfast.v1.ClusterRef
-	(*Stamp)(nil),                      // 30: holdfast.v1.Stamp
-	(*durationpb.Duration)(nil),        // 31: google.protobuf.Duration
-	(GraceCause)(0),                    // 32: holdfast.v1.GraceCause
-	(*timestamppb.Timestamp)(nil),      // 33: google.protobuf.Timestamp
+	(*ReadmitMemberRequest)(nil),       // 24: holdfast.v1.ReadmitMemberRequest
+	(*ReadmitMemberResponse)(nil),      // 25: holdfast.v1.ReadmitMemberResponse
+	(*TransferLeadershipRequest)(nil),  // 26: holdfast.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 27: holdfast.v1.TransferLeadershipResponse
+	(*StandbyStatus)(nil),              // 28: holdfast.v1.StandbyStatus
+	(*PromoteStandbyRequest)(nil),      // 29: holdfast.v1.PromoteStandbyRequest
+	(*PromoteStandbyResponse)(nil),     // 30: holdfast.v1.PromoteStandbyResponse
+	(*ClusterRef)(nil),                 // 31: holdfast.v1.ClusterRef
+	(*Stamp)(nil),                      // 32: holdfast.v1.Stamp
+	(*durationpb.Duration)(nil),        // 33: google.protobuf.Duration
+	(GraceCause)(0),                    // 34: holdfast.v1.GraceCause
+	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
 }
 var file_holdfast_v1_cluster_proto_depIdxs = []int32{
-	29, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	31, // 0: holdfast.v1.GetStatusResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	13, // 1: holdfast.v1.GetStatusResponse.members:type_name -> holdfast.v1.Member
-	30, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
-	31, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
-	31, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
-	32, // 5: holdfast.v1.GetStatusResponse.grace_cause:type_name -> holdfast.v1.GraceCause
-	31, // 6: holdfast.v1.GetStatusResponse.token_lead:type_name -> google.protobuf.Duration
+	32, // 2: holdfast.v1.GetStatusResponse.stamp:type_name -> holdfast.v1.Stamp
+	33, // 3: holdfast.v1.GetStatusResponse.uptime:type_name -> google.protobuf.Duration
+	33, // 4: holdfast.v1.GetStatusResponse.grace_remaining:type_name -> google.protobuf.Duration
+	34, // 5: holdfast.v1.GetStatusResponse.grace_cause:type_name -> holdfast.v1.GraceCause
+	33, // 6: holdfast.v1.GetStatusResponse.token_lead:type_name -> google.protobuf.Duration
 	7,  // 7: holdfast.v1.GetStatusResponse.backup:type_name -> holdfast.v1.BackupStatus
-	31, // 8: holdfast.v1.EndGracePeriodResponse.skipped:type_name -> google.protobuf.Duration
-	31, // 9: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
-	33, // 10: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
-	31, // 11: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
-	31, // 12: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
-	29, // 13: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	33, // 8: holdfast.v1.EndGracePeriodResponse.skipped:type_name -> google.protobuf.Duration
+	33, // 9: holdfast.v1.BackupStatus.interval:type_name -> google.protobuf.Duration
+	35, // 10: holdfast.v1.BackupStatus.last_backup_time:type_name -> google.protobuf.Timestamp
+	33, // 11: holdfast.v1.BackupStatus.last_backup_age:type_name -> google.protobuf.Duration
+	33, // 12: holdfast.v1.BackupStatus.archive_lag:type_name -> google.protobuf.Duration
+	31, // 13: holdfast.v1.DiagnoseResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	10, // 14: holdfast.v1.DiagnoseResponse.findings:type_name -> holdfast.v1.Finding
 	0,  // 15: holdfast.v1.Finding.severity:type_name -> holdfast.v1.FindingSeverity
-	29, // 16: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	31, // 16: holdfast.v1.AwaitLeaderResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	1,  // 17: holdfast.v1.Member.role:type_name -> holdfast.v1.MemberRole
-	26, // 18: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
+	28, // 18: holdfast.v1.Member.standby:type_name -> holdfast.v1.StandbyStatus
 	2,  // 19: holdfast.v1.Member.kind:type_name -> holdfast.v1.MemberKind
 	14, // 20: holdfast.v1.Member.health:type_name -> holdfast.v1.MemberHealth
-	31, // 21: holdfast.v1.Member.clock_offset:type_name -> google.protobuf.Duration
-	31, // 22: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
-	31, // 23: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
-	33, // 24: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
-	33, // 25: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
+	33, // 21: holdfast.v1.Member.clock_offset:type_name -> google.protobuf.Duration
+	33, // 22: holdfast.v1.MemberHealth.uptime:type_name -> google.protobuf.Duration
+	33, // 23: holdfast.v1.MemberHealth.disk_write_latency:type_name -> google.protobuf.Duration
+	35, // 24: holdfast.v1.MemberHealth.certificate_expire_time:type_name -> google.protobuf.Timestamp
+	35, // 25: holdfast.v1.MemberHealth.ca_expire_time:type_name -> google.protobuf.Timestamp
 	15, // 26: holdfast.v1.MemberHealth.rollbacks:type_name -> holdfast.v1.RollbackFinding
-	33, // 27: holdfast.v1.RollbackFinding.time:type_name -> google.protobuf.Timestamp
-	29, // 28: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	31, // 29: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
-	31, // 30: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
-	31, // 31: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
-	31, // 32: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
+	35, // 27: holdfast.v1.RollbackFinding.time:type_name -> google.protobuf.Timestamp
+	31, // 28: holdfast.v1.AddMemberResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	33, // 29: holdfast.v1.StandbyStatus.lag:type_name -> google.protobuf.Duration
+	33, // 30: holdfast.v1.PromoteStandbyRequest.grace:type_name -> google.protobuf.Duration
+	33, // 31: holdfast.v1.PromoteStandbyResponse.lag:type_name -> google.protobuf.Duration
+	33, // 32: holdfast.v1.PromoteStandbyResponse.longest_ttl:type_name -> google.protobuf.Duration
 	3,  // 33: holdfast.v1.ClusterService.GetStatus:input_type -> holdfast.v1.GetStatusRequest
 	8,  // 34: holdfast.v1.ClusterService.Diagnose:input_type -> holdfast.v1.DiagnoseRequest
 	11, // 35: holdfast.v1.ClusterService.AwaitLeader:input_type -> holdfast.v1.AwaitLeaderRequest
 	18, // 36: holdfast.v1.ClusterService.AddMember:input_type -> holdfast.v1.AddMemberRequest
 	20, // 37: holdfast.v1.ClusterService.PromoteMember:input_type -> holdfast.v1.PromoteMemberRequest
 	22, // 38: holdfast.v1.ClusterService.RemoveMember:input_type -> holdfast.v1.RemoveMemberRequest
-	24, // 39: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
-	5,  // 40: holdfast.v1.ClusterService.EndGracePeriod:input_type -> holdfast.v1.EndGracePeriodRequest
-	27, // 41: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
-	16, // 42: holdfast.v1.ClusterService.ClearRollback:input_type -> holdfast.v1.ClearRollbackRequest
-	4,  // 43: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
-	9,  // 44: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
-	12, // 45: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
-	19, // 46: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
-	21, // 47: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
-	23, // 48: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
-	25, // 49: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
-	6,  // 50: holdfast.v1.ClusterService.EndGracePeriod:output_type -> holdfast.v1.EndGracePeriodResponse
-	28, // 51: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
-	17, // 52: holdfast.v1.ClusterService.ClearRollback:output_type -> holdfast.v1.ClearRollbackResponse
-	43, // [43:53] is the sub-list for method output_type
-	33, // [33:43] is the sub-list for method input_type
+	24, // 39: holdfast.v1.ClusterService.ReadmitMember:input_type -> holdfast.v1.ReadmitMemberRequest
+	26, // 40: holdfast.v1.ClusterService.TransferLeadership:input_type -> holdfast.v1.TransferLeadershipRequest
+	5,  // 41: holdfast.v1.ClusterService.EndGracePeriod:input_type -> holdfast.v1.EndGracePeriodRequest
+	29, // 42: holdfast.v1.ClusterService.PromoteStandby:input_type -> holdfast.v1.PromoteStandbyRequest
+	16, // 43: holdfast.v1.ClusterService.ClearRollback:input_type -> holdfast.v1.ClearRollbackRequest
+	4,  // 44: holdfast.v1.ClusterService.GetStatus:output_type -> holdfast.v1.GetStatusResponse
+	9,  // 45: holdfast.v1.ClusterService.Diagnose:output_type -> holdfast.v1.DiagnoseResponse
+	12, // 46: holdfast.v1.ClusterService.AwaitLeader:output_type -> holdfast.v1.AwaitLeaderResponse
+	19, // 47: holdfast.v1.ClusterService.AddMember:output_type -> holdfast.v1.AddMemberResponse
+	21, // 48: holdfast.v1.ClusterService.PromoteMember:output_type -> holdfast.v1.PromoteMemberResponse
+	23, // 49: holdfast.v1.ClusterService.RemoveMember:output_type -> holdfast.v1.RemoveMemberResponse
+	25, // 50: holdfast.v1.ClusterService.ReadmitMember:output_type -> holdfast.v1.ReadmitMemberResponse
+	27, // 51: holdfast.v1.ClusterService.TransferLeadership:output_type -> holdfast.v1.TransferLeadershipResponse
+	6,  // 52: holdfast.v1.ClusterService.EndGracePeriod:output_type -> holdfast.v1.EndGracePeriodResponse
+	30, // 53: holdfast.v1.ClusterService.PromoteStandby:output_type -> holdfast.v1.PromoteStandbyResponse
+	17, // 54: holdfast.v1.ClusterService.ClearRollback:output_type -> holdfast.v1.ClearRollbackResponse
+	44, // [44:55] is the sub-list for method output_type
+	33, // [33:44] is the sub-list for method input_type
 	33, // [33:33] is the sub-list for extension type_name
 	33, // [33:33] is the sub-list for extension extendee
 	0,  // [0:33] is the sub-list for field type_name
@@ -2320,7 +2411,7 @@ func file_holdfast_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_cluster_proto_rawDesc), len(file_holdfast_v1_cluster_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

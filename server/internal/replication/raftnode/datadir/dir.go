@@ -39,6 +39,9 @@ const (
 	SnapshotDir      = "snapshots"     // name chosen by hashicorp/raft
 )
 
+// NodeKeysFile has the TLS keys of the members, and the revoked ones.
+const NodeKeysFile = "node-keys.json"
+
 const nodeFormat = 3
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -35,7 +35,7 @@ const AgesDir = ".ages"
 // nodeFiles belong to one node ID. Other files, such as the audit signing key, stay in place.
 var nodeFiles = []string{
 	NodeFile, CorruptionMarker, SupersededMarker, DatabaseFile, WALFile, KeysetFile, SnapshotDir, "audit", "history", AgesDir,
-	YieldedMarker, ProvisionalFile, PromotionVoteFile, PromotionPeersFile, ProgressFile, RollbackFile,
+	YieldedMarker, ProvisionalFile, PromotionVoteFile, PromotionPeersFile, ProgressFile, RollbackFile, NodeKeysFile,
 }
 
 // CheckEmpty returns a *StartError unless path is missing, or has nothing but hidden files, lost+found

@@ -142,9 +142,11 @@ type DescribeRequest struct {
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// Current peer address (`host:port`) of the calling node. It may differ from the address in the
 	// Raft configuration.
-	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PeerAddress string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	// Serial number of the caller's list of node keys (HF-13.9).
+	NodeKeysSerial uint64 `protobuf:"varint,70,opt,name=node_keys_serial,json=nodeKeysSerial,proto3" json:"node_keys_serial,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DescribeRequest) Reset() {
@@ -189,6 +191,13 @@ func (x *DescribeRequest) GetPeerAddress() string {
 		return x.PeerAddress
 	}
 	return ""
+}
+
+func (x *DescribeRequest) GetNodeKeysSerial() uint64 {
+	if x != nil {
+		return x.NodeKeysSerial
+	}
+	return 0
 }
 
 // DescribeResponse describes the responding node.
@@ -249,8 +258,10 @@ type DescribeResponse struct {
 	ClockMicros int64 `protobuf:"varint,60,opt,name=clock_micros,json=clockMicros,proto3" json:"clock_micros,omitempty"`
 	// True if the node's cluster is a member of a sharded group, and has not been down since it was confirmed (HF-31.16).
 	MembershipConfirmed bool `protobuf:"varint,61,opt,name=membership_confirmed,json=membershipConfirmed,proto3" json:"membership_confirmed,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// The committed list of node keys, if it is newer than the caller's (HF-13.9).
+	NodeKeys      []byte `protobuf:"bytes,70,opt,name=node_keys,json=nodeKeys,proto3" json:"node_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeResponse) Reset() {
@@ -456,6 +467,13 @@ func (x *DescribeResponse) GetMembershipConfirmed() bool {
 		return x.MembershipConfirmed
 	}
 	return false
+}
+
+func (x *DescribeResponse) GetNodeKeys() []byte {
+	if x != nil {
+		return x.NodeKeys
+	}
+	return nil
 }
 
 // Founder is an initial member: a voter in the first Raft configuration of a cluster.
@@ -1824,6 +1842,7 @@ type AdminRequest struct {
 	//	*AdminRequest_RemoveMember
 	//	*AdminRequest_TransferLeadership
 	//	*AdminRequest_MoveMember
+	//	*AdminRequest_ReadmitMember
 	Call          isAdminRequest_Call `protobuf_oneof:"call"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1918,6 +1937,15 @@ func (x *AdminRequest) GetMoveMember() *v1.AddMemberRequest {
 	return nil
 }
 
+func (x *AdminRequest) GetReadmitMember() *v1.ReadmitMemberRequest {
+	if x != nil {
+		if x, ok := x.Call.(*AdminRequest_ReadmitMember); ok {
+			return x.ReadmitMember
+		}
+	}
+	return nil
+}
+
 type isAdminRequest_Call interface {
 	isAdminRequest_Call()
 }
@@ -1948,6 +1976,11 @@ type AdminRequest_MoveMember struct {
 	MoveMember *v1.AddMemberRequest `protobuf:"bytes,6,opt,name=move_member,json=moveMember,proto3,oneof"`
 }
 
+type AdminRequest_ReadmitMember struct {
+	// A ClusterService.ReadmitMember request.
+	ReadmitMember *v1.ReadmitMemberRequest `protobuf:"bytes,70,opt,name=readmit_member,json=readmitMember,proto3,oneof"`
+}
+
 func (*AdminRequest_AddMember) isAdminRequest_Call() {}
 
 func (*AdminRequest_PromoteMember) isAdminRequest_Call() {}
@@ -1957,6 +1990,8 @@ func (*AdminRequest_RemoveMember) isAdminRequest_Call() {}
 func (*AdminRequest_TransferLeadership) isAdminRequest_Call() {}
 
 func (*AdminRequest_MoveMember) isAdminRequest_Call() {}
+
+func (*AdminRequest_ReadmitMember) isAdminRequest_Call() {}
 
 // AdminResponse contains the result of an Admin call.
 type AdminResponse struct {
@@ -1970,6 +2005,7 @@ type AdminResponse struct {
 	//	*AdminResponse_PromoteMember
 	//	*AdminResponse_RemoveMember
 	//	*AdminResponse_TransferLeadership
+	//	*AdminResponse_ReadmitMember
 	Reply         isAdminResponse_Reply `protobuf_oneof:"reply"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2057,6 +2093,15 @@ func (x *AdminResponse) GetTransferLeadership() *v1.TransferLeadershipResponse {
 	return nil
 }
 
+func (x *AdminResponse) GetReadmitMember() *v1.ReadmitMemberResponse {
+	if x != nil {
+		if x, ok := x.Reply.(*AdminResponse_ReadmitMember); ok {
+			return x.ReadmitMember
+		}
+	}
+	return nil
+}
+
 type isAdminResponse_Reply interface {
 	isAdminResponse_Reply()
 }
@@ -2086,6 +2131,11 @@ type AdminResponse_TransferLeadership struct {
 	TransferLeadership *v1.TransferLeadershipResponse `protobuf:"bytes,5,opt,name=transfer_leadership,json=transferLeadership,proto3,oneof"`
 }
 
+type AdminResponse_ReadmitMember struct {
+	// Response to `readmit_member`.
+	ReadmitMember *v1.ReadmitMemberResponse `protobuf:"bytes,70,opt,name=readmit_member,json=readmitMember,proto3,oneof"`
+}
+
 func (*AdminResponse_Error) isAdminResponse_Reply() {}
 
 func (*AdminResponse_AddMember) isAdminResponse_Reply() {}
@@ -2095,6 +2145,8 @@ func (*AdminResponse_PromoteMember) isAdminResponse_Reply() {}
 func (*AdminResponse_RemoveMember) isAdminResponse_Reply() {}
 
 func (*AdminResponse_TransferLeadership) isAdminResponse_Reply() {}
+
+func (*AdminResponse_ReadmitMember) isAdminResponse_Reply() {}
 
 // StateHashRequest contains the caller's recent state hashes.
 type StateHashRequest struct {
@@ -3403,10 +3455,11 @@ var File_holdfast_peer_v1_peer_proto protoreflect.FileDescriptor
 
 const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"M\n" +
+	"\x1bholdfast/peer/v1/peer.proto\x12\x10holdfast.peer.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/admin.proto\x1a\x16holdfast/v1/auth.proto\x1a\x19holdfast/v1/cluster.proto\x1a\x1choldfast/v1/encryption.proto\x1a\x18holdfast/v1/errors.proto\x1a\x16holdfast/v1/lock.proto\x1a\x19holdfast/v1/session.proto\"w\n" +
 	"\x0fDescribeRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"\xcf\a\n" +
+	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\x12(\n" +
+	"\x10node_keys_serial\x18F \x01(\x04R\x0enodeKeysSerial\"\xec\a\n" +
 	"\x10DescribeResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -3438,7 +3491,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x05ready\x182 \x01(\bR\x05ready\x126\n" +
 	"\bshutdown\x183 \x01(\x0e2\x1a.holdfast.peer.v1.ShutdownR\bshutdown\x12!\n" +
 	"\fclock_micros\x18< \x01(\x03R\vclockMicros\x121\n" +
-	"\x14membership_confirmed\x18= \x01(\bR\x13membershipConfirmed\"E\n" +
+	"\x14membership_confirmed\x18= \x01(\bR\x13membershipConfirmed\x12\x1b\n" +
+	"\tnode_keys\x18F \x01(\fR\bnodeKeys\"E\n" +
 	"\aFounder\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
 	"\fpeer_address\x18\x02 \x01(\tR\vpeerAddress\"[\n" +
@@ -3522,7 +3576,7 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n" +
 	"\aacquire\x18\x02 \x01(\v2\x1c.holdfast.v1.AcquireResponseH\x00R\aacquire\x128\n" +
 	"\aconvert\x18\x03 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvertB\a\n" +
-	"\x05reply\"\xc0\x03\n" +
+	"\x05reply\"\x8c\x04\n" +
 	"\fAdminRequest\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x12>\n" +
 	"\n" +
@@ -3531,15 +3585,17 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\rremove_member\x18\x04 \x01(\v2 .holdfast.v1.RemoveMemberRequestH\x00R\fremoveMember\x12Y\n" +
 	"\x13transfer_leadership\x18\x05 \x01(\v2&.holdfast.v1.TransferLeadershipRequestH\x00R\x12transferLeadership\x12@\n" +
 	"\vmove_member\x18\x06 \x01(\v2\x1d.holdfast.v1.AddMemberRequestH\x00R\n" +
-	"moveMemberB\x06\n" +
-	"\x04call\"\xf8\x02\n" +
+	"moveMember\x12J\n" +
+	"\x0ereadmit_member\x18F \x01(\v2!.holdfast.v1.ReadmitMemberRequestH\x00R\rreadmitMemberB\x06\n" +
+	"\x04call\"\xc5\x03\n" +
 	"\rAdminResponse\x12*\n" +
 	"\x05error\x18\x01 \x01(\v2\x12.holdfast.v1.ErrorH\x00R\x05error\x12?\n" +
 	"\n" +
 	"add_member\x18\x02 \x01(\v2\x1e.holdfast.v1.AddMemberResponseH\x00R\taddMember\x12K\n" +
 	"\x0epromote_member\x18\x03 \x01(\v2\".holdfast.v1.PromoteMemberResponseH\x00R\rpromoteMember\x12H\n" +
 	"\rremove_member\x18\x04 \x01(\v2!.holdfast.v1.RemoveMemberResponseH\x00R\fremoveMember\x12Z\n" +
-	"\x13transfer_leadership\x18\x05 \x01(\v2'.holdfast.v1.TransferLeadershipResponseH\x00R\x12transferLeadershipB\a\n" +
+	"\x13transfer_leadership\x18\x05 \x01(\v2'.holdfast.v1.TransferLeadershipResponseH\x00R\x12transferLeadership\x12K\n" +
+	"\x0ereadmit_member\x18F \x01(\v2\".holdfast.v1.ReadmitMemberResponseH\x00R\rreadmitMemberB\a\n" +
 	"\x05reply\"R\n" +
 	"\x10StateHashRequest\x12>\n" +
 	"\vcheckpoints\x18\x01 \x03(\v2\x1c.holdfast.peer.v1.CheckpointR\vcheckpoints\"l\n" +
@@ -3747,11 +3803,13 @@ var file_holdfast_peer_v1_peer_proto_goTypes = []any{
 	(*v1.PromoteMemberRequest)(nil),       // 78: holdfast.v1.PromoteMemberRequest
 	(*v1.RemoveMemberRequest)(nil),        // 79: holdfast.v1.RemoveMemberRequest
 	(*v1.TransferLeadershipRequest)(nil),  // 80: holdfast.v1.TransferLeadershipRequest
-	(*v1.AddMemberResponse)(nil),          // 81: holdfast.v1.AddMemberResponse
-	(*v1.PromoteMemberResponse)(nil),      // 82: holdfast.v1.PromoteMemberResponse
-	(*v1.RemoveMemberResponse)(nil),       // 83: holdfast.v1.RemoveMemberResponse
-	(*v1.TransferLeadershipResponse)(nil), // 84: holdfast.v1.TransferLeadershipResponse
-	(*v1.MemberEncryption)(nil),           // 85: holdfast.v1.MemberEncryption
+	(*v1.ReadmitMemberRequest)(nil),       // 81: holdfast.v1.ReadmitMemberRequest
+	(*v1.AddMemberResponse)(nil),          // 82: holdfast.v1.AddMemberResponse
+	(*v1.PromoteMemberResponse)(nil),      // 83: holdfast.v1.PromoteMemberResponse
+	(*v1.RemoveMemberResponse)(nil),       // 84: holdfast.v1.RemoveMemberResponse
+	(*v1.TransferLeadershipResponse)(nil), // 85: holdfast.v1.TransferLeadershipResponse
+	(*v1.ReadmitMemberResponse)(nil),      // 86: holdfast.v1.ReadmitMemberResponse
+	(*v1.MemberEncryption)(nil),           // 87: holdfast.v1.MemberEncryption
 }
 var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	39, // 0: holdfast.peer.v1.DescribeResponse.standby:type_name -> holdfast.v1.StandbyStatus
@@ -3812,52 +3870,54 @@ var file_holdfast_peer_v1_peer_proto_depIdxs = []int32{
 	79, // 55: holdfast.peer.v1.AdminRequest.remove_member:type_name -> holdfast.v1.RemoveMemberRequest
 	80, // 56: holdfast.peer.v1.AdminRequest.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipRequest
 	77, // 57: holdfast.peer.v1.AdminRequest.move_member:type_name -> holdfast.v1.AddMemberRequest
-	56, // 58: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
-	81, // 59: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
-	82, // 60: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
-	83, // 61: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
-	84, // 62: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
-	19, // 63: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	19, // 64: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
-	85, // 65: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
-	30, // 66: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
-	31, // 67: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
-	32, // 68: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
-	33, // 69: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
-	34, // 70: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
-	72, // 71: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
-	28, // 72: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
-	72, // 73: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
-	29, // 74: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
-	1,  // 75: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
-	1,  // 76: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
-	72, // 77: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
-	72, // 78: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
-	2,  // 79: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
-	11, // 80: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
-	13, // 81: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
-	15, // 82: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
-	17, // 83: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
-	20, // 84: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
-	35, // 85: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
-	22, // 86: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
-	24, // 87: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
-	25, // 88: holdfast.peer.v1.PeerService.ClearFindings:input_type -> holdfast.peer.v1.ClearFindingsRequest
-	3,  // 89: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
-	12, // 90: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
-	14, // 91: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
-	16, // 92: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
-	18, // 93: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
-	21, // 94: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
-	36, // 95: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
-	23, // 96: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
-	27, // 97: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
-	26, // 98: holdfast.peer.v1.PeerService.ClearFindings:output_type -> holdfast.peer.v1.ClearFindingsResponse
-	89, // [89:99] is the sub-list for method output_type
-	79, // [79:89] is the sub-list for method input_type
-	79, // [79:79] is the sub-list for extension type_name
-	79, // [79:79] is the sub-list for extension extendee
-	0,  // [0:79] is the sub-list for field type_name
+	81, // 58: holdfast.peer.v1.AdminRequest.readmit_member:type_name -> holdfast.v1.ReadmitMemberRequest
+	56, // 59: holdfast.peer.v1.AdminResponse.error:type_name -> holdfast.v1.Error
+	82, // 60: holdfast.peer.v1.AdminResponse.add_member:type_name -> holdfast.v1.AddMemberResponse
+	83, // 61: holdfast.peer.v1.AdminResponse.promote_member:type_name -> holdfast.v1.PromoteMemberResponse
+	84, // 62: holdfast.peer.v1.AdminResponse.remove_member:type_name -> holdfast.v1.RemoveMemberResponse
+	85, // 63: holdfast.peer.v1.AdminResponse.transfer_leadership:type_name -> holdfast.v1.TransferLeadershipResponse
+	86, // 64: holdfast.peer.v1.AdminResponse.readmit_member:type_name -> holdfast.v1.ReadmitMemberResponse
+	19, // 65: holdfast.peer.v1.StateHashRequest.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	19, // 66: holdfast.peer.v1.StateHashResponse.checkpoints:type_name -> holdfast.peer.v1.Checkpoint
+	87, // 67: holdfast.peer.v1.EncryptionKeysResponse.member:type_name -> holdfast.v1.MemberEncryption
+	30, // 68: holdfast.peer.v1.ExamineResponse.dials:type_name -> holdfast.peer.v1.DialResult
+	31, // 69: holdfast.peer.v1.ExamineResponse.files:type_name -> holdfast.peer.v1.FileReport
+	32, // 70: holdfast.peer.v1.ExamineResponse.store:type_name -> holdfast.peer.v1.StoreReport
+	33, // 71: holdfast.peer.v1.ExamineResponse.disks:type_name -> holdfast.peer.v1.DiskReport
+	34, // 72: holdfast.peer.v1.ExamineResponse.forecasts:type_name -> holdfast.peer.v1.Forecast
+	72, // 73: holdfast.peer.v1.ExamineResponse.forecast_history:type_name -> google.protobuf.Duration
+	28, // 74: holdfast.peer.v1.ExamineResponse.load:type_name -> holdfast.peer.v1.LoadReport
+	72, // 75: holdfast.peer.v1.LoadReport.delay:type_name -> google.protobuf.Duration
+	29, // 76: holdfast.peer.v1.LoadReport.principals:type_name -> holdfast.peer.v1.PrincipalLoad
+	1,  // 77: holdfast.peer.v1.FileReport.key_placement:type_name -> holdfast.peer.v1.Placement
+	1,  // 78: holdfast.peer.v1.StoreReport.placement:type_name -> holdfast.peer.v1.Placement
+	72, // 79: holdfast.peer.v1.Forecast.remaining:type_name -> google.protobuf.Duration
+	72, // 80: holdfast.peer.v1.Forecast.window:type_name -> google.protobuf.Duration
+	2,  // 81: holdfast.peer.v1.PeerService.Describe:input_type -> holdfast.peer.v1.DescribeRequest
+	11, // 82: holdfast.peer.v1.PeerService.Forward:input_type -> holdfast.peer.v1.ForwardRequest
+	13, // 83: holdfast.peer.v1.PeerService.Await:input_type -> holdfast.peer.v1.AwaitRequest
+	15, // 84: holdfast.peer.v1.PeerService.Admin:input_type -> holdfast.peer.v1.AdminRequest
+	17, // 85: holdfast.peer.v1.PeerService.StateHash:input_type -> holdfast.peer.v1.StateHashRequest
+	20, // 86: holdfast.peer.v1.PeerService.ReadIndex:input_type -> holdfast.peer.v1.ReadIndexRequest
+	35, // 87: holdfast.peer.v1.PeerService.Removed:input_type -> holdfast.peer.v1.RemovedRequest
+	22, // 88: holdfast.peer.v1.PeerService.EncryptionKeys:input_type -> holdfast.peer.v1.EncryptionKeysRequest
+	24, // 89: holdfast.peer.v1.PeerService.Examine:input_type -> holdfast.peer.v1.ExamineRequest
+	25, // 90: holdfast.peer.v1.PeerService.ClearFindings:input_type -> holdfast.peer.v1.ClearFindingsRequest
+	3,  // 91: holdfast.peer.v1.PeerService.Describe:output_type -> holdfast.peer.v1.DescribeResponse
+	12, // 92: holdfast.peer.v1.PeerService.Forward:output_type -> holdfast.peer.v1.ForwardResponse
+	14, // 93: holdfast.peer.v1.PeerService.Await:output_type -> holdfast.peer.v1.AwaitResponse
+	16, // 94: holdfast.peer.v1.PeerService.Admin:output_type -> holdfast.peer.v1.AdminResponse
+	18, // 95: holdfast.peer.v1.PeerService.StateHash:output_type -> holdfast.peer.v1.StateHashResponse
+	21, // 96: holdfast.peer.v1.PeerService.ReadIndex:output_type -> holdfast.peer.v1.ReadIndexResponse
+	36, // 97: holdfast.peer.v1.PeerService.Removed:output_type -> holdfast.peer.v1.RemovedResponse
+	23, // 98: holdfast.peer.v1.PeerService.EncryptionKeys:output_type -> holdfast.peer.v1.EncryptionKeysResponse
+	27, // 99: holdfast.peer.v1.PeerService.Examine:output_type -> holdfast.peer.v1.ExamineResponse
+	26, // 100: holdfast.peer.v1.PeerService.ClearFindings:output_type -> holdfast.peer.v1.ClearFindingsResponse
+	91, // [91:101] is the sub-list for method output_type
+	81, // [81:91] is the sub-list for method input_type
+	81, // [81:81] is the sub-list for extension type_name
+	81, // [81:81] is the sub-list for extension extendee
+	0,  // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_peer_v1_peer_proto_init() }
@@ -3918,6 +3978,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*AdminRequest_RemoveMember)(nil),
 		(*AdminRequest_TransferLeadership)(nil),
 		(*AdminRequest_MoveMember)(nil),
+		(*AdminRequest_ReadmitMember)(nil),
 	}
 	file_holdfast_peer_v1_peer_proto_msgTypes[14].OneofWrappers = []any{
 		(*AdminResponse_Error)(nil),
@@ -3925,6 +3986,7 @@ func file_holdfast_peer_v1_peer_proto_init() {
 		(*AdminResponse_PromoteMember)(nil),
 		(*AdminResponse_RemoveMember)(nil),
 		(*AdminResponse_TransferLeadership)(nil),
+		(*AdminResponse_ReadmitMember)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -50,6 +50,9 @@ const (
 	// ClusterServiceRemoveMemberProcedure is the fully-qualified name of the ClusterService's
 	// RemoveMember RPC.
 	ClusterServiceRemoveMemberProcedure = "/holdfast.v1.ClusterService/RemoveMember"
+	// ClusterServiceReadmitMemberProcedure is the fully-qualified name of the ClusterService's
+	// ReadmitMember RPC.
+	ClusterServiceReadmitMemberProcedure = "/holdfast.v1.ClusterService/ReadmitMember"
 	// ClusterServiceTransferLeadershipProcedure is the fully-qualified name of the ClusterService's
 	// TransferLeadership RPC.
 	ClusterServiceTransferLeadershipProcedure = "/holdfast.v1.ClusterService/TransferLeadership"
@@ -82,8 +85,12 @@ type ClusterServiceClient interface {
 	// PromoteMember promotes a learner to a voter without waiting for the stabilization time. It
 	// rejects gateways and standbys (HF-26.1).
 	PromoteMember(context.Context, *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error)
-	// RemoveMember removes a node from the cluster.
+	// RemoveMember removes a node from the cluster. With TLS, it also revokes the node's certificate
+	// unless another member uses it, and accepts a former member for that purpose (HF-13.9).
 	RemoveMember(context.Context, *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error)
+	// ReadmitMember undoes the revocation of a removed member's certificate, with which a node can
+	// then join as a new member (HF-13.9).
+	ReadmitMember(context.Context, *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error)
 	// TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
 	// preserved.
 	TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
@@ -147,6 +154,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("RemoveMember")),
 			connect.WithClientOptions(opts...),
 		),
+		readmitMember: connect.NewClient[v1.ReadmitMemberRequest, v1.ReadmitMemberResponse](
+			httpClient,
+			baseURL+ClusterServiceReadmitMemberProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ReadmitMember")),
+			connect.WithClientOptions(opts...),
+		),
 		transferLeadership: connect.NewClient[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse](
 			httpClient,
 			baseURL+ClusterServiceTransferLeadershipProcedure,
@@ -182,6 +195,7 @@ type clusterServiceClient struct {
 	addMember          *connect.Client[v1.AddMemberRequest, v1.AddMemberResponse]
 	promoteMember      *connect.Client[v1.PromoteMemberRequest, v1.PromoteMemberResponse]
 	removeMember       *connect.Client[v1.RemoveMemberRequest, v1.RemoveMemberResponse]
+	readmitMember      *connect.Client[v1.ReadmitMemberRequest, v1.ReadmitMemberResponse]
 	transferLeadership *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
 	endGracePeriod     *connect.Client[v1.EndGracePeriodRequest, v1.EndGracePeriodResponse]
 	promoteStandby     *connect.Client[v1.PromoteStandbyRequest, v1.PromoteStandbyResponse]
@@ -242,6 +256,15 @@ func (c *clusterServiceClient) RemoveMember(ctx context.Context, req *v1.RemoveM
 	return nil, err
 }
 
+// ReadmitMember calls holdfast.v1.ClusterService.ReadmitMember.
+func (c *clusterServiceClient) ReadmitMember(ctx context.Context, req *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error) {
+	response, err := c.readmitMember.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // TransferLeadership calls holdfast.v1.ClusterService.TransferLeadership.
 func (c *clusterServiceClient) TransferLeadership(ctx context.Context, req *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {
 	response, err := c.transferLeadership.CallUnary(ctx, connect.NewRequest(req))
@@ -296,8 +319,12 @@ type ClusterServiceHandler interface {
 	// PromoteMember promotes a learner to a voter without waiting for the stabilization time. It
 	// rejects gateways and standbys (HF-26.1).
 	PromoteMember(context.Context, *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error)
-	// RemoveMember removes a node from the cluster.
+	// RemoveMember removes a node from the cluster. With TLS, it also revokes the node's certificate
+	// unless another member uses it, and accepts a former member for that purpose (HF-13.9).
 	RemoveMember(context.Context, *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error)
+	// ReadmitMember undoes the revocation of a removed member's certificate, with which a node can
+	// then join as a new member (HF-13.9).
+	ReadmitMember(context.Context, *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error)
 	// TransferLeadership transfers leadership to another voter. Sessions, grants and queues are
 	// preserved.
 	TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
@@ -357,6 +384,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("RemoveMember")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceReadmitMemberHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceReadmitMemberProcedure,
+		svc.ReadmitMember,
+		connect.WithSchema(clusterServiceMethods.ByName("ReadmitMember")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceTransferLeadershipHandler := connect.NewUnaryHandlerSimple(
 		ClusterServiceTransferLeadershipProcedure,
 		svc.TransferLeadership,
@@ -395,6 +428,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServicePromoteMemberHandler.ServeHTTP(w, r)
 		case ClusterServiceRemoveMemberProcedure:
 			clusterServiceRemoveMemberHandler.ServeHTTP(w, r)
+		case ClusterServiceReadmitMemberProcedure:
+			clusterServiceReadmitMemberHandler.ServeHTTP(w, r)
 		case ClusterServiceTransferLeadershipProcedure:
 			clusterServiceTransferLeadershipHandler.ServeHTTP(w, r)
 		case ClusterServiceEndGracePeriodProcedure:
@@ -434,6 +469,10 @@ func (UnimplementedClusterServiceHandler) PromoteMember(context.Context, *v1.Pro
 
 func (UnimplementedClusterServiceHandler) RemoveMember(context.Context, *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.RemoveMember is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ReadmitMember(context.Context, *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.ReadmitMember is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {
