@@ -23,7 +23,7 @@ func TestWrongClockDeletesNothing(t *testing.T) {
 		c.check(node.Start())
 		c.check(node.WaitReady(c.ctx))
 	}
-	c.run(0, 0, "lock", "early", "--timeout=1m", "--", "true")
+	c.run(0, 0, "lock", "early", "--timeout=1m", "--", "/bin/true")
 	c.run(0, 0, "freeze", "audited-prefix", "--reason=test")
 	secret := regexp.MustCompile(`(?m)^hf\S+`).FindString(c.run(0, 0, "auth", "token", "create", "app", "--ttl=1h"))
 	c.check(os.WriteFile(tokenFile, []byte(secret), 0o600))
