@@ -115,7 +115,7 @@ type Report struct {
 	NodeID string
 	// MovedTo is the directory with the replaced node's files, if there was one.
 	MovedTo string
-	// FirstToken is the first fencing token that the new incarnation will issue.
+	// FirstToken is the lowest fencing token that the new incarnation can issue.
 	FirstToken int64
 	// Sessions, Grants and Waiters count what the recovery ended.
 	Sessions, Grants, Waiters int
