@@ -14,7 +14,8 @@ func TestContinuity(t *testing.T) {
 		step := func(what string, after time.Duration, hasQuorum, want bool) {
 			t.Helper()
 			time.Sleep(after)
-			if c.Observe(hasQuorum, vouchedAt); c.Confirmed() != want {
+			c.Observe(hasQuorum, vouchedAt)
+			if c.Confirmed() != want {
 				t.Fatalf("%s: got confirmed = %t, want %t", what, !want, want)
 			}
 		}
