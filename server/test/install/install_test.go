@@ -57,9 +57,7 @@ func publish(t *testing.T) string {
 	pins, err := filepath.Abs(filepath.Join(root, "sdk-python/requirements-dev.txt"))
 	check(t, err)
 	for name, value := range map[string]string{
-		"GIT_CONFIG_COUNT": "2",
-		"GIT_CONFIG_KEY_0": "url.file://" + os.Getenv("CLONE") + ".insteadOf", "GIT_CONFIG_VALUE_0": "https://" + repository,
-		"GIT_CONFIG_KEY_1": "url.file://" + os.Getenv("CLONE") + ".insteadOf", "GIT_CONFIG_VALUE_1": "https://" + repository + ".git",
+		"GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": "url.file://" + os.Getenv("CLONE") + ".insteadOf", "GIT_CONFIG_VALUE_0": "https://" + repository,
 		"GOPRIVATE": repository, "GOWORK": "off", "GOBIN": dir,
 		// The clone must not enter the user's module cache, which supplies the other modules instead.
 		"GOMODCACHE": filepath.Join(dir, "modules"), "GOFLAGS": os.Getenv("GOFLAGS") + " -modcacherw",
@@ -97,7 +95,7 @@ func TestInstallFromGit(t *testing.T) {
 
 	t.Run("server", func(t *testing.T) {
 		shell(t, bin, "./holdfast lock job -- echo locked", "locked")
-		shell(t, bin, "./holdfast version", shell(t, root, "git rev-parse --short=12 HEAD", ""))
+		shell(t, bin, "./holdfast version", shell(t, os.Getenv("CLONE"), "git rev-parse --short=12 HEAD", ""))
 		shell(t, bin, "./holdfast dev --client-port 0 --until-stdin-ends < /dev/null", "This build has no web console")
 		resp, err := http.Get(url + "/ui/")
 		check(t, err)
@@ -125,7 +123,9 @@ func TestInstallFromGit(t *testing.T) {
 			dir, readme := t.TempDir(), sdk.name+"/README.md"
 			example := strings.ReplaceAll(codeBlock(t, readme, sdk.language), "http://127.0.0.1:7480", url)
 			check(t, os.WriteFile(filepath.Join(dir, sdk.file), []byte(example), 0o600))
-			shell(t, dir, sdk.setup+"\n"+codeBlock(t, readme, "sh")+sdk.run, "held with token")
+			// npm would download an archive from GitHub instead of running Git.
+			install := strings.ReplaceAll(codeBlock(t, readme, "sh"), "https://"+repository+".git", "file://"+os.Getenv("CLONE"))
+			shell(t, dir, sdk.setup+"\n"+install+sdk.run, "held with token")
 		})
 	}
 }
