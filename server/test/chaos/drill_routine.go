@@ -40,6 +40,7 @@ var routines = []struct {
 		{script: `holdfast cluster status | grep -o '^n3-[^ ]*' > old-id; holdfast cluster remove n3 --yes`, want: `exit 0`},
 		{script: `grep 'rejoining as a new member' n3.log`, want: `exit 0`, await: true},
 		{script: `holdfast cluster remove $(cat old-id) --yes`, want: `(?s)is not a member.*exit 64`},
+		{script: `holdfast cluster readmit n3`, want: `(?s)valid again.*exit 0`},
 		threeVoters,
 	}},
 	{"start a node", []routineStep{

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"connectrpc.com/connect"
+
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
@@ -98,6 +100,7 @@ func (r *round) memberID(peer string) (id string) {
 	return id
 }
 
+// removeMember reports whether the member is gone, and its machine's certificate is valid.
 func (r *round) removeMember(id string) bool {
 	leader := r.leader()
 	if leader < 0 {
@@ -113,7 +116,11 @@ func (r *round) removeMember(id string) bool {
 			return false
 		}
 	}
-	return err == nil
+	if err != nil {
+		return false
+	}
+	_, err = client.ReadmitMember(ctx, &v1.ReadmitMemberRequest{NodeId: id})
+	return err == nil || connect.CodeOf(err) == connect.CodeInvalidArgument // nothing was revoked
 }
 
 // transfer requests a leadership transfer to the given node. Failures are ignored.

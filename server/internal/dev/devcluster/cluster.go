@@ -273,6 +273,8 @@ func (n *Node) removeMemberAt(ctx context.Context, address string) error {
 	for _, m := range status.GetMembers() {
 		if m.GetPeerAddress() == address {
 			_, err = client.RemoveMember(ctx, &holdfastv1.RemoveMemberRequest{NodeId: m.GetNodeId()})
+			// Its replacement may have the same certificate. The call fails if none was revoked.
+			_, _ = client.ReadmitMember(ctx, &holdfastv1.ReadmitMemberRequest{NodeId: m.GetNodeId()})
 		}
 	}
 	return err

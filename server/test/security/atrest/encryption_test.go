@@ -121,6 +121,7 @@ func TestMigrateByReplacingNodes(t *testing.T) {
 		c.wantMetric(i, "holdfast_encryption_data_keys 0")
 		c.succeeds("removed", "cluster", "remove", n.Name, "--yes")
 		eventually(t, "the removed node exits", func() bool { return n.PID() == 0 })
+		c.succeeds("valid again", "cluster", "readmit", n.Name)
 		noError(t, os.RemoveAll(n.Dir))
 		c.generateKey(i)
 		n.JoinAt(c.Nodes[(i+1)%3].PeerAddr)
