@@ -159,6 +159,9 @@ func (r *request) joinJob() {
 func (r *request) leaveJob() {
 	j := r.uncountInJob()
 	j.requests = without(j.requests, r)
+	if r.ns.t.isV0() { // an aborted request is stored until the backlog reaches it
+		r.suspension = suspensionOfV0(r.suspension >= frozenV0, false)
+	}
 	j.update(r.owner, 0, -1)
 }
 

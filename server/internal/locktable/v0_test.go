@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,7 +26,7 @@ type recording struct {
 
 type recordedStep struct {
 	index, hash uint64
-	frame       []byte // nil for a recovery, whose command is never in a log
+	frame       []byte // nil if the replay continues from the snapshot; see possibleSteps
 	snapshot    []byte // after the entry; usually nil
 }
 
@@ -64,7 +65,33 @@ func readRecordings(t *testing.T) (all []*recording) {
 		r.steps = append(r.steps, step)
 	}
 	check(t, lines.Err())
+	for _, r := range all {
+		r.steps = possibleSteps(t, r.steps)
+	}
 	return all
+}
+
+// possibleSteps replaces the steps from a command that 9e9b5447 never writes to a log with the next snapshot. It applies
+// Recover outside the log, and has no version to activate.
+func possibleSteps(t *testing.T, steps []recordedStep) (kept []recordedStep) {
+	t.Helper()
+	skipping := false
+	for _, step := range steps {
+		if step.frame != nil && !skipping {
+			entry, err := logcodec.Decode(step.frame)
+			check(t, err)
+			skipping = slices.ContainsFunc(entry.Commands, func(c locktable.Command) bool {
+				return c.Kind() == "recover" || c.Kind() == "set_semantics"
+			})
+		}
+		if skipping || step.frame == nil {
+			step.frame, skipping = nil, step.snapshot == nil
+		}
+		if !skipping {
+			kept = append(kept, step)
+		}
+	}
+	return kept
 }
 
 func check(t *testing.T, err error) {
