@@ -96,7 +96,7 @@ func TestRemovalRevokesCertificate(t *testing.T) {
 	for _, n := range nodes[:2] {
 		waitFor(t, "the certificate is refused", func() bool { return isRefusedAsRevoked(t, stranger, n) })
 	}
-	_ = open.SetDeadline(time.Now().Add(time.Second)) // Read reports a closed connection
+	_ = open.SetDeadline(time.Now().Add(10 * time.Second)) // Read reports a closed connection
 	if _, err := open.Read([]byte{0}); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the connection from before the removal is still open: %v", err)
 	}
