@@ -276,6 +276,7 @@ func (c *cluster) state() []proto.Message {
 	}
 	volatile := []protoreflect.Name{
 		"stamp", "age", "expires_in", "wait_left", "uptime", "state_hash", "applied_index", "lag", "reachable", "healthy", "health",
+		"clock_offset", "token_lead",
 	}
 	for _, message := range state {
 		must(0, protorange.Range(message.ProtoReflect(), func(path protopath.Values) error {

@@ -98,6 +98,7 @@ var forwardedCalls = map[string]string{
 	"clear_tombstone":     methodCases["AdminService/ClearTombstone"].request,
 	"freeze":              methodCases["AdminService/Freeze"].request,
 	"thaw":                methodCases["AdminService/Thaw"].request,
+	"end_grace_period":    `{}`,
 	"abandon":             `{"namespace":"default","nonce":"n"}`,
 	"set_policy":          `{"policy":{}}`,
 	"create_token":        `{"id":"0123456789abcdef","name":"admin","hash":"` + strings.Repeat("A", 43) + `"}`,
