@@ -21,16 +21,31 @@ const (
 	nodeKeysRecord = "node-keys"
 	// keyCheckInterval is the time between the leader's searches for renewed certificates.
 	keyCheckInterval = 30 * time.Second
+	// adoptInterval is short, so that all members accept a node that starts right after its readmission.
+	adoptInterval = 50 * time.Millisecond
 )
 
-// trackKeys enforces the committed list, and keeps it complete while this node leads.
+// enforceKeys adopts each change of the committed list.
+func (m *Manager) enforceKeys(ctx context.Context) {
+	var adopted, revision uint64
+	for interval := adoptInterval; sleep(ctx, interval); {
+		m.node.View(func(t *locktable.Table) { revision = t.DirectoryRevision() })
+		if revision == adopted {
+			continue
+		}
+		if _, err := m.adoptKeys(); err != nil {
+			m.log.Error("failed to save the list of node keys", "error", err)
+			interval = pollInterval
+			continue
+		}
+		adopted, interval = revision, adoptInterval
+	}
+}
+
+// trackKeys keeps the list complete while this node leads.
 func (m *Manager) trackKeys(ctx context.Context) {
 	var lastCheck time.Time
 	for {
-		_, err := m.adoptKeys()
-		if err != nil {
-			m.log.Error("failed to save the list of node keys", "error", err)
-		}
 		if m.config.IsLeader() && (time.Since(lastCheck) >= keyCheckInterval || m.hasUnknownKey()) {
 			lastCheck = time.Now()
 			members, seen := m.memberIDs(), m.surveyKeys(ctx)
@@ -116,7 +131,7 @@ func (m *Manager) formerMember(node string) string {
 	if m.config.Keys == nil {
 		return ""
 	}
-	_, _ = m.adoptKeys() // trackKeys reports the error
+	_, _ = m.adoptKeys() // enforceKeys reports the error
 	return m.config.Keys.Current().Find(m.memberIDs(), node)
 }
 

@@ -111,6 +111,7 @@ func (m *Manager) Start(ctx context.Context, wg *sync.WaitGroup) {
 	wg.Go(func() { m.node.CheckHashes(ctx, hashCheckInterval, m.fetchHashes) })
 	if m.config.Keys != nil {
 		wg.Go(func() { m.trackKeys(ctx) })
+		wg.Go(func() { m.enforceKeys(ctx) })
 	}
 	if m.logForeignNodes {
 		wg.Go(func() { m.findForeignNodes(ctx) })
