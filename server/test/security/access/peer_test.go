@@ -109,6 +109,7 @@ var forwardedCalls = map[string]string{
 	"add_member":          methodCases["ClusterService/AddMember"].request,
 	"move_member":         methodCases["ClusterService/AddMember"].request,
 	"promote_member":      `{"nodeId":"$third"}`,
+	"readmit_member":      `{"nodeId":"absent"}`,
 	"remove_member":       `{"nodeId":"$third"}`,
 	"transfer_leadership": `{"nodeId":"$third"}`,
 }
