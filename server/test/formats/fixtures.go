@@ -24,6 +24,9 @@ var fixtures = []struct {
 	{"log-only-encrypted-killed", func(w *writer) []Step { return w.logOnly(w.keyFile(), syscall.SIGKILL) }},
 	{"three-nodes", (*writer).threeNodes},
 	{"sharded", (*writer).sharded},
+	{"reverted", (*writer).reverted},
+	{"outlived", (*writer).outlived},
+	{"revoked", (*writer).revoked},
 }
 
 const (

@@ -21,8 +21,8 @@ type Script struct {
 }
 
 // Step is one action of a Script. Exactly one of Start, Stop, Run and Call is set. In arguments,
-// ${NODE} stands for the client URL of that node, ${NODE.peer} for its peer address, and ${NODE.elsewhere} for
-// the same port at another loopback address.
+// ${NODE} stands for the client URL of that node, ${NODE.tls} for that URL with HTTPS, ${NODE.peer} for its peer
+// address, and ${NODE.elsewhere} for the same port at another loopback address.
 type Step struct {
 	Node  string   `json:"node,omitempty"`  // the node that the step concerns (default: n1)
 	Start []string `json:"start,omitempty"` // arguments of `holdfast server`, without ports

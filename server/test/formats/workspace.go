@@ -95,6 +95,9 @@ func (w *workspace) address(variable string) string {
 	if host, ok := map[string]string{"peer": "127.0.0.1", "elsewhere": "127.77.0.1"}[kind]; ok {
 		return host + ":" + strconv.Itoa(w.ports[node]+1)
 	}
+	if kind == "tls" {
+		return strings.Replace(w.url(node), "http:", "https:", 1)
+	}
 	return w.url(node)
 }
 
@@ -130,7 +133,7 @@ func (w *workspace) start(node string, args []string) error {
 
 func (w *workspace) stop(node string, signal syscall.Signal) error {
 	s := w.servers[node]
-	if err := s.cmd.Process.Signal(signal); err != nil {
+	if err := s.cmd.Process.Signal(signal); err != nil && (signal != syscall.SIGKILL || !errors.Is(err, os.ErrProcessDone)) {
 		return err
 	}
 	select {
