@@ -18,8 +18,6 @@ var ErrNotSent = errors.New("no connection")
 func (r *Router) submitError(err error) *v1.Error {
 	var limited *proposer.RateLimitedError
 	switch {
-	case apierror.Detail(err) != nil: // from a wrapper of the proposer
-		return apierror.Detail(err)
 	case errors.Is(err, proposer.ErrOutcomeUnknown):
 		return OutcomeUnknownError(err)
 	case errors.Is(err, proposer.ErrNotLeader):
@@ -30,6 +28,8 @@ func (r *Router) submitError(err error) *v1.Error {
 		return apierror.New(apierror.ShuttingDown, r.NodeID)
 	case errors.As(err, &limited):
 		return apierror.New(apierror.RateLimited, limited.Error())
+	case apierror.Detail(err) != nil: // from a wrapper of the proposer; last, because the errors above may wrap one as their cause
+		return apierror.Detail(err)
 	}
 	r.Logger.Error("unexpected error from the proposer", "error", err)
 	return OutcomeUnknownError(err)
