@@ -59,7 +59,6 @@ service:
     service.beta.kubernetes.io/aws-load-balancer-target-group-attributes: deregistration_delay.timeout_seconds=30,deregistration_delay.connection_termination.enabled=true
 
 shutdownDelaySeconds: 30
-terminationGracePeriodSeconds: 60
 
 # With the VPC CNI, this range includes both the load balancer and the pods.
 networkPolicy:

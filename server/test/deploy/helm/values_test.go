@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -138,6 +139,26 @@ func TestDefaultNetworkPolicyIsClosed(t *testing.T) {
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: ports and numbers of sources = %q, want %q", values, got, want)
+		}
+	}
+}
+
+// A rolling update deletes a pod even while another is down, so only the server's own wait keeps the quorum.
+func TestShippedValuesLetServersWaitForASpareVoter(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob(chart + "/values*.yaml")
+	check(t, err)
+	if len(files) < 2 {
+		t.Fatalf("got the values files %q, want the default and that for EKS", files)
+	}
+	for _, file := range files {
+		out, err := render("--values="+file,
+			"--set=image.repository=holdfast,tls.existingSecret=tls,auth.serviceAccounts.issuer=https://oidc.example.com/id/1")
+		check(t, err)
+		_, setting, _ := strings.Cut(out, "shutdown_wait: ")
+		setting, _, _ = strings.Cut(setting, "\n")
+		if wait, err := time.ParseDuration(setting); err != nil || wait < 59*time.Minute {
+			t.Errorf("%s: shutdown_wait is %q, want about an hour", file, setting)
 		}
 	}
 }
