@@ -29,10 +29,11 @@ mount_volume() {
 # A new cluster would grant the held locks of the one that wrote the backups. The server checks
 # this too, but only for complete base backups (HF-10.9).
 forbid_second_bootstrap() {
-	local count
-	count=$(aws s3api list-objects-v2 --bucket "$BACKUP_BUCKET" --prefix backups/ --max-keys 1 --no-paginate \
-		--query KeyCount --output text)
-	if [[ $count != 0 ]]; then
+	local page
+	# An empty page may be followed by others, for example after many delete markers.
+	page=$(aws s3api list-objects-v2 --bucket "$BACKUP_BUCKET" --prefix backups/ --max-keys 1 --no-paginate \
+		--query '[KeyCount, IsTruncated]' --output text)
+	if [[ $page != $'0\tFalse' ]]; then
 		echo "backups exist, so this empty node waits for a running or restored cluster"
 		echo HOLDFAST_BOOTSTRAP_EXPECT=0 >> /etc/holdfast/holdfast.env
 	fi
