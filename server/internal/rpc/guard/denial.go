@@ -44,7 +44,19 @@ func (g *Guard) Collector() prometheus.Collector { return g.denials }
 // Deny reports a denial and returns its PERMISSION_DENIED error. The message goes to the caller, so it
 // may name only what the request named.
 func (g *Guard) Deny(ctx context.Context, need Requirement, message string) *v1.Error {
-	return g.report(ctx, Caller(ctx), need, apierror.New(apierror.PermissionDenied, message))
+	err := apierror.New(apierror.PermissionDenied, message)
+	ExplainDenial(ctx, err)
+	return g.report(ctx, Caller(ctx), need, err)
+}
+
+const groupsOmitted = "; the provider left the groups out of the token (_claim_names or hasgroups), so no role of a group applies"
+
+// ExplainDenial adds to a PERMISSION_DENIED error what only the caller's credential shows. err may be nil.
+func ExplainDenial(ctx context.Context, err *v1.Error) {
+	if err.GetReason() == apierror.PermissionDenied && Caller(ctx).GroupsOmitted && !strings.HasSuffix(err.GetMessage(), groupsOmitted) {
+		err.Message += groupsOmitted
+		err.Hint = "Entra ID does this for users with more than 200 groups; use application roles, or emit only the groups assigned to the application"
+	}
 }
 
 // rejectCredential converts and reports an authentication error. id may be nil.

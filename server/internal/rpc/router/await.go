@@ -49,6 +49,7 @@ func (r *Router) await(ctx context.Context, id *peerv1.Identity, op *v1.Operatio
 	tracked, tracker := r.Guard.Track(ctx, guard.Requirement{})
 	defer tracker.Close()
 	result, err := r.awaitWithRetry(tracked, id, op, command)
+	guard.ExplainDenial(ctx, err)
 	withdrawn := apierror.Detail(context.Cause(tracked))
 	if withdrawn != nil && err.GetReason() == apierror.OutcomeUnknown {
 		err = interruptedError(withdrawn)

@@ -19,6 +19,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -88,6 +89,7 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 	retry := r.newRetrier(commands...)
 	for {
 		reply := r.attemptCall(ctx, call, commands)
+		explainDenials(ctx, reply)
 		err := reply.GetError()
 		if retry.unknownOutcome != nil && hasThrottled(reply) {
 			return nil, retry.unknownOutcome // The earlier attempt may have applied those operations (HF-7.3).
@@ -98,6 +100,15 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 		if !retry.next(ctx, err) {
 			return nil, retry.finalError(err)
 		}
+	}
+}
+
+// explainDenials completes the errors of the lock table, which does not see the caller's credential.
+func explainDenials(ctx context.Context, reply *peerv1.Reply) {
+	guard.ExplainDenial(ctx, reply.GetError())
+	guard.ExplainDenial(ctx, reply.GetOperation().GetError())
+	for _, result := range reply.GetExecute().GetResults() {
+		guard.ExplainDenial(ctx, result.GetError())
 	}
 }
 

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -171,4 +173,22 @@ func TestForwardedRequestWaitsUntilLeaderIsReady(t *testing.T) {
 			t.Errorf("on a follower: got %v, want NOT_LEADER", resp)
 		}
 	})
+}
+
+// HF-14.6
+func TestDenialsMentionOmittedGroups(t *testing.T) {
+	for _, omitted := range []bool{false, true} {
+		denial := func() *v1.Error { return &v1.Error{Reason: apierror.PermissionDenied, Message: "denied"} }
+		call, single, batched := denial(), denial(), denial()
+		ctx := auth.NewContext(t.Context(), &auth.Identity{Principal: "oidc:corp:ann", GroupsOmitted: omitted})
+		explainDenials(ctx, &peerv1.Reply{Reply: &peerv1.Reply_Error{Error: call}})
+		explainDenials(ctx, &peerv1.Reply{Reply: &peerv1.Reply_Operation{Operation: &v1.OperationResult{Result: &v1.OperationResult_Error{Error: single}}}})
+		explainDenials(ctx, &peerv1.Reply{Reply: &peerv1.Reply_Execute{Execute: &v1.ExecuteResponse{
+			Results: []*v1.OperationResult{{}, {Result: &v1.OperationResult_Error{Error: batched}}}}}})
+		for _, err := range []*v1.Error{call, single, batched, guard.New(guard.Config{}).Deny(ctx, guard.Requirement{}, "denied")} {
+			if strings.Contains(err.GetMessage(), "_claim_names") != omitted {
+				t.Errorf("with GroupsOmitted %v: got %q", omitted, err.GetMessage())
+			}
+		}
+	}
 }

@@ -24,7 +24,9 @@ type Identity struct {
 	Principal string
 	// Groups are the caller's groups, sorted and in the form that roles use as subjects.
 	Groups []string
-	Method Method
+	// GroupsOmitted means that the caller has groups which its provider left out of the token.
+	GroupsOmitted bool
+	Method        Method
 	// CredentialID identifies the credential without revealing it. It is the ID of an API token or
 	// the serial number of a certificate, and may be empty.
 	CredentialID string

@@ -118,7 +118,15 @@ func (p *provider) identity(c claims, expiry time.Time) (*auth.Identity, error) 
 	if strings.TrimPrefix(selector, "/") == "email" && !slices.Contains(c.values("email_verified"), "true") {
 		return nil, invalid("the token's email_verified claim must be true")
 	}
-	return &auth.Identity{Principal: principal, Groups: p.groups(c), Method: auth.MethodOIDC, Expiry: expiry}, nil
+	return &auth.Identity{Principal: principal, Groups: p.groups(c), GroupsOmitted: p.omitsGroups(c), Method: auth.MethodOIDC, Expiry: expiry}, nil
+}
+
+// omitsGroups reports whether the token has a marker in place of the groups claim. Entra ID sends one for a
+// user with too many groups: a distributed claim (OpenID Connect Core, section 5.6.2), or hasgroups.
+func (p *provider) omitsGroups(c claims) bool {
+	name := strings.TrimPrefix(p.GroupsClaim, "/")
+	return name != "" && c.get(p.GroupsClaim) == nil &&
+		(c.get("/_claim_names/"+name) != nil || name == "groups" && slices.Contains(c.values("hasgroups"), "true"))
 }
 
 // groups omits names that no role could list. Groups only ever add access, so that is safe.

@@ -74,3 +74,20 @@ func TestOtherKindsOfJWTAreNotCredentials(t *testing.T) {
 		accepts(t, a, bearer(key.signPayload(h, valid)), testPrincipal)
 	}
 }
+
+// HF-14.6
+func TestOmittedGroupsAreNoticed(t *testing.T) {
+	key := newSigningKey("a")
+	a := start(t, Config{Providers: []ProviderConfig{fileProvider(t, key)}})
+	for members, want := range map[string]bool{
+		`"_claim_names":{"groups":"src1"}`:  true,
+		`"hasgroups":true`:                  true,
+		`"hasgroups":false`:                 false,
+		`"_claim_names":{"address":"src1"}`: false,
+		`"hasgroups":true,"groups":["sre"]`: false,
+	} {
+		if id := accepts(t, a, bearer(key.signPayload(nil, payload("$valid,"+members))), testPrincipal); id.GroupsOmitted != want {
+			t.Errorf("%s: GroupsOmitted is %v, want %v", members, id.GroupsOmitted, want)
+		}
+	}
+}
