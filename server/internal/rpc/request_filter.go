@@ -120,7 +120,7 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 		return
 	}
 	lane := admission.Lane{Principal: guard.Caller(ctx).Principal,
-		Renewals: r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure}
+		Renewals: r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure || r.URL.Path == holdfastv1connect.LockServiceRenewProcedure}
 	isEvents := r.URL.Path == holdfastv1connect.SessionServiceEventsProcedure // shares a connection with renewals
 	admission.Expect(r, admission.Lane{Principal: lane.Principal, Renewals: lane.Renewals || isEvents})
 	if r.ProtoMajor > 1 { // One socket read can start hundreds of HTTP/2 requests.

@@ -183,7 +183,7 @@ type Throttle struct {
 // Lane selects a queue of a Throttle.
 type Lane struct {
 	Principal string
-	// Renewals keeps session renewals from waiting behind their principal's other requests.
+	// Renewals keeps renewals of sessions and leases from waiting behind their principal's other requests.
 	Renewals bool
 
 	// The senders of a connection's first input and of rejected requests are unknown.

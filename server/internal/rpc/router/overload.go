@@ -54,9 +54,15 @@ func WithUpstreamDelay(ctx context.Context, delay *durationpb.Duration) context.
 func laneOf(commands []locktable.Command) (lane admission.Lane) {
 	if len(commands) > 0 {
 		lane.Principal, _ = commands[0].Sender()
-		_, lane.Renewals = commands[0].(*locktable.RenewSession)
+		lane.Renewals = !slices.ContainsFunc(commands, func(c locktable.Command) bool { return !isRenewal(c) })
 	}
 	return lane
+}
+
+func isRenewal(command locktable.Command) bool {
+	_, ofSession := command.(*locktable.RenewSession)
+	_, ofLease := command.(*locktable.Renew)
+	return ofSession || ofLease
 }
 
 func callTokens(commands []locktable.Command) int { return 1 + len(commands)/operationsPerToken }

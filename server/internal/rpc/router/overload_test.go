@@ -407,3 +407,21 @@ func TestForwardedCallsStartOverSeveralRounds(t *testing.T) {
 		}
 	})
 }
+
+// HF-10.10
+func TestOnlyRenewalsUseTheLaneOfRenewals(t *testing.T) {
+	for _, c := range []struct {
+		commands []locktable.Command
+		want     bool
+	}{
+		{nil, false},
+		{[]locktable.Command{&locktable.RenewSession{}}, true},
+		{[]locktable.Command{&locktable.Renew{}}, true},
+		{[]locktable.Command{&locktable.Renew{}, &locktable.Renew{}}, true},
+		{[]locktable.Command{&locktable.Renew{}, &locktable.Acquire{}}, false},
+	} {
+		if got := laneOf(c.commands).Renewals; got != c.want {
+			t.Errorf("%#v: got %v, want %v", c.commands, got, c.want)
+		}
+	}
+}
