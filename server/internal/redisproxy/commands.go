@@ -38,19 +38,22 @@ var keyCommands = map[string]keyCommand{
 	"SETNX":    {2, 2, (*transaction).msetNX},
 	"MSETNX":   {2, anyNumber, (*transaction).msetNX},
 	"MSET":     {2, anyNumber, (*transaction).mset},
-	"EXPIRE":   {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "EX") }},
-	"PEXPIRE":  {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "PX") }},
+	"EXPIRE":   {2, anyNumber, func(t *transaction, args []string) (any, error) { return t.expire(args, "EX") }},
+	"PEXPIRE":  {2, anyNumber, func(t *transaction, args []string) (any, error) { return t.expire(args, "PX") }},
 	"DEL":      {1, anyNumber, (*transaction).del},
 	"UNLINK":   {1, anyNumber, (*transaction).del},
-	"DELEX":    {3, 3, (*transaction).delEx},
+	"DELEX":    {1, 3, (*transaction).delEx},
 	"DELIFEQ":  {2, 2, func(t *transaction, a []string) (any, error) { return t.delEx([]string{a[0], "IFEQ", a[1]}) }},
 	"SELECT":   {1, 1, selectDatabase},
 
-	"EXPIREAT":  {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "EXAT") }},
-	"PEXPIREAT": {2, 2, func(t *transaction, args []string) (any, error) { return t.expire(args, "PXAT") }},
+	"EXPIREAT":  {2, anyNumber, func(t *transaction, args []string) (any, error) { return t.expire(args, "EXAT") }},
+	"PEXPIREAT": {2, anyNumber, func(t *transaction, args []string) (any, error) { return t.expire(args, "PXAT") }},
 
 	"HOLDFAST.TOKEN": {2, 2, (*transaction).token},
 }
+
+// readCommands are those that a script with the flag no-writes can call.
+var readCommands = []string{"GET", "MGET", "GETRANGE", "EXISTS", "TTL", "PTTL", "SELECT", "HOLDFAST.TOKEN"}
 
 // call runs a command on keys.
 func (t *transaction) call(args []string) (any, error) {
@@ -61,6 +64,9 @@ func (t *transaction) call(args []string) (any, error) {
 	}
 	if n := len(args) - 1; n < command.minArgs || n > command.maxArgs {
 		return nil, errArguments(name)
+	}
+	if t.readOnly && !slices.Contains(readCommands, name) {
+		return nil, wire.Errorf("Write commands are not allowed from read-only scripts.")
 	}
 	return command.run(t, args[1:])
 }
@@ -141,6 +147,7 @@ func (t *transaction) exists(keys []string) (any, error) {
 }
 
 func (t *transaction) ttl(redisKey string, unit time.Duration) (any, error) {
+	t.usedTTL = true
 	k, err := t.open(redisKey, contents)
 	switch {
 	case err != nil:
@@ -181,6 +188,7 @@ type setOptions struct {
 	condition string // NX, XX, IFEQ or empty
 	expected  string // for IFEQ
 	get       bool
+	keepTTL   bool
 	ttl       time.Duration
 }
 
@@ -194,7 +202,9 @@ func parseSetOptions(args []string) (o setOptions, err error) {
 			o.condition, o.expected = option, args[i]
 		case option == "GET":
 			o.get = true
-		case expiryUnits[option] != 0 && hasValue && o.ttl == 0:
+		case option == "KEEPTTL" && o.ttl == 0:
+			o.keepTTL = true
+		case expiryUnits[option] != 0 && hasValue && o.ttl == 0 && !o.keepTTL:
 			i++
 			if o.ttl, err = parseTTL(args[i], option); err != nil {
 				return o, err
@@ -203,7 +213,7 @@ func parseSetOptions(args []string) (o setOptions, err error) {
 				return o, wire.Errorf("invalid expire time in 'set' command")
 			}
 		default:
-			return o, wire.Errorf("syntax error; SET supports NX, XX, IFEQ, GET, EX, PX, EXAT and PXAT")
+			return o, wire.Errorf("syntax error; SET supports NX, XX, IFEQ, GET, EX, PX, EXAT, PXAT and KEEPTTL")
 		}
 	}
 	return o, nil
@@ -236,6 +246,12 @@ func (t *transaction) set(args []string) (any, error) {
 	if !o.get {
 		reply = wire.OK
 	}
+	if o.keepTTL && k.exists {
+		if k.value == args[1] {
+			return reply, nil
+		}
+		o.ttl, t.usedTTL = k.ttl, true
+	}
 	return reply, k.write(true, args[1], o.ttl)
 }
 
@@ -266,7 +282,36 @@ func (t *transaction) mset(pairs []string) (any, error) {
 	return wire.OK, nil
 }
 
+// expireConditions are the options of EXPIRE. A current TTL of 0 is infinite.
+var expireConditions = map[string]func(current, ttl time.Duration) bool{
+	"NX": func(current, _ time.Duration) bool { return current == 0 },
+	"XX": func(current, _ time.Duration) bool { return current != 0 },
+	"GT": func(current, ttl time.Duration) bool { return current != 0 && ttl > current },
+	"LT": func(current, ttl time.Duration) bool { return current == 0 || ttl < current },
+}
+
+func parseExpireConditions(args []string) (map[string]bool, error) {
+	given := map[string]bool{}
+	for _, arg := range args {
+		if expireConditions[strings.ToUpper(arg)] == nil {
+			return nil, wire.Errorf("Unsupported option %.64s", arg)
+		}
+		given[strings.ToUpper(arg)] = true
+	}
+	switch {
+	case given["NX"] && len(given) > 1:
+		return nil, wire.Errorf("NX and XX, GT or LT options at the same time are not compatible")
+	case given["GT"] && given["LT"]:
+		return nil, wire.Errorf("GT and LT options at the same time are not compatible")
+	}
+	return given, nil
+}
+
 func (t *transaction) expire(args []string, option string) (any, error) {
+	conditions, err := parseExpireConditions(args[2:])
+	if err != nil {
+		return nil, err
+	}
 	ttl, err := parseTTL(args[1], option)
 	if err != nil {
 		return nil, err
@@ -274,6 +319,12 @@ func (t *transaction) expire(args []string, option string) (any, error) {
 	k, err := t.open(args[0], contents)
 	if err != nil || !k.exists {
 		return int64(0), err
+	}
+	for condition := range conditions {
+		t.usedTTL = true
+		if !expireConditions[condition](k.ttl, ttl) {
+			return int64(0), nil
+		}
 	}
 	return int64(1), k.write(ttl > 0, k.value, ttl)
 }
@@ -294,8 +345,11 @@ func (t *transaction) del(keys []string) (any, error) {
 }
 
 func (t *transaction) delEx(args []string) (any, error) {
-	if !strings.EqualFold(args[1], "IFEQ") {
-		return nil, errSyntax
+	if len(args) == 1 {
+		return t.del(args)
+	}
+	if len(args) != 3 || !strings.EqualFold(args[1], "IFEQ") {
+		return nil, wire.Errorf("syntax error; DELEX supports IFEQ")
 	}
 	if value, err := t.get(args[0]); err != nil || value != args[2] {
 		return int64(0), err

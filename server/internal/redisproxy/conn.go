@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/script"
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
 )
@@ -23,8 +25,10 @@ const (
 	writeTimeout = 10 * time.Second
 	// minAuthTimeout lets a valid password outwait a flood of guesses; see maxNewCredentials.
 	minAuthTimeout = 10 * time.Second
-	// redisVersion is what clients are told, so that they use the commands of that version.
-	redisVersion = "7.0.0"
+	// redisVersion is what clients are told. From this version, they release and extend a lock with IFEQ instead of WATCH.
+	redisVersion = "8.4.0"
+	// failoverChannel is where StackExchange.Redis listens for a change of primary, whether or not the program uses pub/sub.
+	failoverChannel = "__Booksleeve_MasterChanged"
 )
 
 // conn is a client's connection. One goroutine executes its commands in order.
@@ -34,9 +38,10 @@ type conn struct {
 	address string
 	ctx     context.Context // done once the connection has been evicted or has ended
 	cancel  context.CancelFunc
+	finish  context.CancelFunc // ends the connection once no command is in progress
 
 	protocol int
-	backend  *backend // nil until the client has authenticated
+	backend  *backend // nil until the client has authenticated; changed under Server.mu
 	inMulti  bool
 	quitting bool
 
@@ -75,6 +80,8 @@ var connCommands = map[string]connCommand{
 // serve answers commands until the connection ends, or until shutdown is done and no command is in progress.
 func (c *conn) serve(shutdown context.Context) {
 	context.AfterFunc(c.ctx, func() { c.socket.Close() })
+	shutdown, c.finish = context.WithCancel(shutdown)
+	defer c.finish()
 	stop := context.AfterFunc(shutdown, func() { _ = c.socket.SetReadDeadline(time.Now()) }) // fails only if it is closed
 	defer stop()
 	defer func() {
@@ -112,8 +119,8 @@ func (c *conn) tenant() *tenant {
 // handle executes a command and returns its reply.
 func (c *conn) handle(args []string) any {
 	start, name := time.Now(), strings.ToUpper(args[0])
-	timeout := c.config.Timeout
-	if name == "AUTH" || name == "HELLO" {
+	timeout, isLogin := c.config.Timeout, name == "AUTH" || name == "HELLO"
+	if isLogin {
 		timeout = max(timeout, minAuthTimeout)
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
@@ -121,6 +128,9 @@ func (c *conn) handle(args []string) any {
 	reply, err := c.dispatch(ctx, name, args)
 	if err != nil {
 		reply = errorReply(err)
+	}
+	if c.backend != nil && !isLogin && connect.CodeOf(err) == connect.CodeUnauthenticated {
+		c.disconnect(c.backend)
 	}
 	result := resultOf(err)
 	if result == resultUnavailable && c.ctx.Err() == nil {
@@ -174,11 +184,12 @@ func (c *conn) login(ctx context.Context, credential string) error {
 	if c.counted != nil {
 		c.moveLocked(c, b.tenant)
 	}
-	c.mu.Unlock()
-	if c.backend != nil {
-		c.releaseBackend(c.backend)
-	}
+	previous := c.backend
 	c.backend = b
+	c.mu.Unlock()
+	if previous != nil {
+		c.releaseBackend(previous)
+	}
 	return nil
 }
 
@@ -247,8 +258,9 @@ func (c *conn) multi(context.Context, []string) (any, error) {
 
 // subscribe ends the connection, because a subscriber does not pair replies with commands. Spring Data Redis with
 // Jedis sends UNSUBSCRIBE and returns the connection to its pool, where each acquire would get the previous reply.
-func (c *conn) subscribe(context.Context, []string) (any, error) {
-	c.quitting = true
+// StackExchange.Redis does pair them, and would reconnect without end.
+func (c *conn) subscribe(_ context.Context, channels []string) (any, error) {
+	c.quitting = len(channels) != 1 || !strings.HasSuffix(channels[0], failoverChannel) // it may have a prefix
 	return nil, wire.Errorf("pub/sub is not supported; configure the lock library to poll. %s", notACache)
 }
 
@@ -321,6 +333,7 @@ func (c *conn) runScript(ctx context.Context, s *script.Script, args []string) (
 		return nil, wire.Errorf("the number of keys must be from 0 to the number of arguments")
 	}
 	return c.execute(ctx, func(t *transaction) (reply any, err error) {
+		t.readOnly = s.ReadOnly
 		err = c.backend.tenant.interpret(ctx, func() error {
 			reply, err = s.Run(args[1:1+keys], args[1+keys:], t.call)
 			return err

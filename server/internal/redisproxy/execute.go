@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	mathrand "math/rand/v2"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -19,12 +20,13 @@ import (
 )
 
 // maxRuns allows a read of every key, both before and after a conflict.
-const maxRuns = 2*maxKeys + 4
+const maxRuns = 2*maxKeys + 6
 
 // The RPC of an effect has found that the view is out of date, and has changed nothing.
 var (
-	errHeld  = errors.New("another client has the lock")
-	errEnded = errors.New("the grant has ended")
+	errHeld     = errors.New("another client has the lock")
+	errEnded    = errors.New("the grant has ended")
+	errOutdated = errors.New("the grant must be read again")
 )
 
 type lockService = holdfastv1connect.LockServiceClient
@@ -34,8 +36,10 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 	if err := c.verifyCluster(ctx, c.backend); err != nil {
 		return nil, err
 	}
-	known := view{}
-	for range maxRuns {
+	// An overloaded cluster refuses reads but not renewals. The first key is therefore assumed to have the grant that
+	// the proxy remembers, which is good enough for an extension: the value cannot change, and Renew confirms the grant.
+	known, recalled := view{}, false
+	for i := range maxRuns {
 		t := &transaction{view: known, allowOverwrite: c.config.AllowTestCommands}
 		reply, err := run(t)
 		var e effect
@@ -44,19 +48,25 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 		} else if _, isReply := errors.AsType[wire.Error](err); isReply {
 			err = cmp.Or(t.unverified(), err)
 		}
+		if recalled && (err != nil || e.kind != renews || t.usedTTL) {
+			err = errOutdated
+		}
+		recalled = false
 		if err == nil {
 			err = c.apply(ctx, e)
 		}
 		switch missing, isMissing := errors.AsType[*missingError](err); {
 		case isMissing:
-			if err := c.read(ctx, known, missing.name); err != nil {
+			if g, ok := c.backend.tenant.grants.Get(missing.name); ok && i == 0 {
+				known[missing.name], recalled = entry{taken: true, grant: g}, true
+			} else if err := c.read(ctx, known, missing.name); err != nil {
 				return nil, err
 			}
 		case errors.Is(err, errHeld):
 			for _, name := range e.names {
 				known[name] = entry{taken: true, unread: true}
 			}
-		case errors.Is(err, errEnded):
+		case errors.Is(err, errEnded), errors.Is(err, errOutdated):
 			clear(known)
 		default:
 			return reply, err
@@ -146,7 +156,16 @@ func (c *conn) acquire(ctx context.Context, e effect) error {
 		return wire.Errorf("%q was not locked, because the max_hold of its lock policy is %s and the TTL is %s",
 			e.names[0], timeLeft(resp.GetGrant(), resp.GetStamp()), lease)
 	}
+	c.remember(&grant{id: resp.GetGrant().GetId(), token: resp.GetGrant().GetToken(), session: resp.GetSessionId(), names: e.names, value: e.value})
 	return nil
+}
+
+// remember notes what cannot change about a grant of the connection's principal. It skips those with several
+// names, which could be large.
+func (c *conn) remember(g *grant) {
+	if len(g.names) == 1 {
+		c.backend.tenant.grants.Add(g.names[0], &grant{id: g.id, token: g.token, session: g.session, names: g.names, value: g.value})
+	}
 }
 
 func (c *conn) renew(ctx context.Context, e effect) error {
@@ -162,6 +181,7 @@ func (c *conn) renew(ctx context.Context, e effect) error {
 	case err != nil:
 		return err
 	case lasts(resp.GetGrant(), resp.GetStamp(), lease):
+		c.remember(e.grant)
 		return nil
 	}
 	cause := "an operator or a lock policy has limited its hold time"
@@ -173,6 +193,9 @@ func (c *conn) renew(ctx context.Context, e effect) error {
 
 // release ends a grant. unused means that no client has been told about it.
 func (c *conn) release(ctx context.Context, g *grant, unused bool) error {
+	for _, name := range g.names {
+		c.backend.tenant.grants.Remove(name)
+	}
 	// An implicit session has no counter of request IDs, because any proxy may use it.
 	req := &v1.ReleaseRequest{Namespace: c.config.Namespace, GrantId: g.id, SessionId: g.session,
 		RequestId: 1<<32 + mathrand.Uint64N(1<<62), WaiveMinHold: unused}
@@ -218,7 +241,8 @@ func callLockService[Req any, Resp interface{ GetCluster() *v1.ClusterRef }](ctx
 	method func(lockService, context.Context, *Req) (Resp, error), req *Req,
 ) (resp Resp, err error) {
 	b := c.backend
-	done, err := b.tenant.startCall(ctx)
+	_, isRenewal := any(req).(*v1.RenewRequest)
+	done, err := b.tenant.startCall(ctx, isRenewal)
 	if err != nil {
 		return resp, err
 	}
@@ -265,5 +289,5 @@ func errorReply(err error) wire.Error {
 	case connect.CodePermissionDenied:
 		code = "NOPERM"
 	}
-	return wire.Error(code + " " + detail.GetMessage() + " (" + detail.GetReason().String()[len("ERROR_REASON_"):] + ")")
+	return wire.Error(code + " " + detail.GetMessage() + " (" + strings.TrimPrefix(detail.GetReason().String(), "ERROR_REASON_") + ")")
 }

@@ -58,12 +58,13 @@ type Config struct {
 
 // Server is a proxy. It is safe for concurrent use.
 type Server struct {
-	config         Config
-	metrics        *metrics
-	newCredentials chan struct{} // see maxNewCredentials
-	warnings       rate.Sometimes
-	clusterID      atomic.Pointer[string] // of the endpoints; set once, by verifyCluster
-	epochs         epochTracker
+	config          Config
+	metrics         *metrics
+	newCredentials  chan struct{} // see maxNewCredentials
+	warnings        rate.Sometimes
+	clusterID       atomic.Pointer[string] // of the endpoints; set once, by verifyCluster
+	epochs          epochTracker
+	credentialCheck time.Duration
 
 	mu          sync.Mutex
 	connections int
@@ -78,8 +79,8 @@ type Server struct {
 func New(config Config) *Server {
 	return &Server{
 		config: config, metrics: newMetrics(), newCredentials: make(chan struct{}, maxNewCredentials),
-		warnings: rate.Sometimes{Interval: 10 * time.Second},
-		tenants:  map[string]*tenant{}, backends: map[[sha256.Size]byte]*backend{},
+		warnings: rate.Sometimes{Interval: 10 * time.Second}, credentialCheck: defaultCredentialCheck,
+		tenants: map[string]*tenant{}, backends: map[[sha256.Size]byte]*backend{},
 		verifiers: map[credentials.TokenSource]*holdfast.RPCClient{},
 	}
 }

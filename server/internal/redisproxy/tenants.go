@@ -26,6 +26,8 @@ const (
 	maxScripts = 128 // for each principal
 	// maxCalls are in progress for each principal. More would only queue in the cluster, ahead of other principals.
 	maxCalls = 128
+	// maxGrants are remembered for each principal.
+	maxGrants = 1024
 	// maxIdleBackends are kept for clients that connect for every request, as PHP programs do.
 	maxIdleBackends = 64
 	// maxNewCredentials are verified at a time, but each counts for at most maxVerificationTurn, because a node
@@ -49,7 +51,10 @@ type tenant struct {
 	// and leaves half of the CPUs to other principals.
 	interpreters chan struct{}
 	calls        chan struct{} // see maxCalls
-	turn         sync.Mutex    // see yield
+	renewals     chan struct{} // like calls, so that an extension does not wait behind acquires
+	// grants has the locks that the principal has taken or extended here, by name. They may have ended.
+	grants *lru.Cache[string, *grant]
+	turn   sync.Mutex // see yield
 
 	// Guarded by Server.mu.
 	conns    list.List // of *conn, oldest first
@@ -58,11 +63,12 @@ type tenant struct {
 
 // backend sends the RPCs of all connections that have presented the same credential.
 type backend struct {
-	id       [sha256.Size]byte // of the credential
-	client   *holdfast.RPCClient
-	services sync.Map // holdfast.Node to lockService
-	tenant   *tenant
-	users    int // guarded by Server.mu
+	id           [sha256.Size]byte // of the credential
+	client       *holdfast.RPCClient
+	services     sync.Map // holdfast.Node to lockService
+	tenant       *tenant
+	stopWatching context.CancelFunc
+	users        int // guarded by Server.mu
 
 	inCluster atomic.Bool // verifyCluster has passed, and no other cluster has responded since
 }
@@ -95,10 +101,14 @@ func (t *tenant) yield() {
 }
 
 // startCall waits until the tenant may send an RPC. done may be called more than once.
-func (t *tenant) startCall(ctx context.Context) (done func(), err error) {
+func (t *tenant) startCall(ctx context.Context, isRenewal bool) (done func(), err error) {
+	calls := t.calls
+	if isRenewal {
+		calls = t.renewals
+	}
 	select {
-	case t.calls <- struct{}{}:
-		return sync.OnceFunc(func() { <-t.calls }), nil
+	case calls <- struct{}{}:
+		return sync.OnceFunc(func() { <-calls }), nil
 	case <-ctx.Done():
 		return nil, wire.Errorf("the command timed out behind %d others of the same principal", maxCalls)
 	}
@@ -108,7 +118,7 @@ func (t *tenant) startCall(ctx context.Context) (done func(), err error) {
 func (s *Server) authenticate(ctx context.Context, credential string) (*backend, error) {
 	id := sha256.Sum256([]byte(credential))
 	if b := s.retain(id); b != nil {
-		done, err := b.tenant.startCall(ctx)
+		done, err := b.tenant.startCall(ctx, false)
 		if err == nil {
 			_, err = s.identify(ctx, b.client)
 			done()
@@ -134,7 +144,7 @@ func (s *Server) authenticate(ctx context.Context, credential string) (*backend,
 	if err != nil {
 		return nil, wire.Error("WRONGPASS the password cannot be used as a Holdfast credential: " + err.Error())
 	}
-	principal, err := s.identify(context.WithValue(ctx, contextToken{}, credential), verifier)
+	identity, err := s.identify(context.WithValue(ctx, contextToken{}, credential), verifier)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +157,7 @@ func (s *Server) authenticate(ctx context.Context, credential string) (*backend,
 		client.Close()
 		return nil, err
 	}
-	return s.register(b, principal), nil
+	return s.register(b, identity), nil
 }
 
 // contextToken is a source of the token that the context of a call has under this key.
@@ -186,19 +196,19 @@ func (s *Server) newClient(credential string) (*holdfast.RPCClient, error) {
 	return holdfast.NewRPCClient(append(slices.Clone(s.config.Cluster), holdfast.WithAuthToken(credential))...)
 }
 
-// identify returns the principal of a client.
-func (s *Server) identify(ctx context.Context, client *holdfast.RPCClient) (string, error) {
+// identify returns the identity of a client.
+func (s *Server) identify(ctx context.Context, client *holdfast.RPCClient) (*v1.WhoAmIResponse, error) {
 	resp, err := holdfast.Call(ctx, client, holdfast.CallOptions{Idempotent: true},
 		func(ctx context.Context, n holdfast.Node) (*v1.WhoAmIResponse, error) {
 			return holdfastv1connect.NewAuthServiceClient(n, n.URL()).WhoAmI(ctx, &v1.WhoAmIRequest{})
 		})
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnauthenticated:
-		return "", errWrongPass
+		return nil, errWrongPass
 	case err == nil && s.config.RequireAuth && resp.GetPrincipal() == "":
-		return "", ErrOpenCluster
+		return nil, ErrOpenCluster
 	}
-	return resp.GetPrincipal(), err
+	return resp, err
 }
 
 // CheckCluster returns ErrOpenCluster if no client could authenticate as Config.RequireAuth demands, and
@@ -233,7 +243,8 @@ func (s *Server) retainLocked(id [sha256.Size]byte) *backend {
 }
 
 // register adds b, unless a concurrent call has added a backend for the same credential.
-func (s *Server) register(b *backend, principal string) *backend {
+func (s *Server) register(b *backend, identity *v1.WhoAmIResponse) *backend {
+	principal := identity.GetPrincipal()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if existing := s.retainLocked(b.id); existing != nil {
@@ -243,11 +254,16 @@ func (s *Server) register(b *backend, principal string) *backend {
 	b.tenant = s.tenants[principal]
 	if b.tenant == nil {
 		scripts, _ := lru.New[string, *script.Script](maxScripts) // fails only if the size is not positive
-		b.tenant = &tenant{principal: principal, scripts: scripts, calls: make(chan struct{}, maxCalls),
+		grants, _ := lru.New[string, *grant](maxGrants)
+		b.tenant = &tenant{principal: principal, scripts: scripts, grants: grants,
+			calls: make(chan struct{}, maxCalls), renewals: make(chan struct{}, maxCalls),
 			interpreters: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
 	}
 	b.tenant.backends++
 	s.backends[b.id], s.tenants[principal] = b, b.tenant
+	ctx, cancel := context.WithCancel(context.Background())
+	b.stopWatching = cancel
+	go s.watchCredential(ctx, b, identity.GetExpireTime().AsTime())
 	return b
 }
 
@@ -266,6 +282,7 @@ func (s *Server) closeIdleLocked(keep int) {
 	for len(s.idle) > keep {
 		b := s.idle[0]
 		s.idle = slices.Delete(s.idle, 0, 1)
+		b.stopWatching()
 		b.client.Close()
 		delete(s.backends, b.id)
 		b.tenant.backends--

@@ -19,6 +19,8 @@ func (e *missingError) Error() string { return "the view lacks " + e.name }
 type transaction struct {
 	view           view
 	allowOverwrite bool
+	readOnly       bool
+	usedTTL        bool   // the result may depend on the TTL of a key
 	keys           []*key // at most maxKeys
 }
 

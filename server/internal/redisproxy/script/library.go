@@ -24,19 +24,23 @@ var allowed = map[string]string{
 var libraries = sync.OnceValue(func() map[string]map[string]lua.LValue {
 	full := lua.NewState()
 	defer full.Close()
+	full.Register("tonumber", toNumber)
 	found := map[string]map[string]lua.LValue{}
 	for library, names := range allowed {
 		found[library] = map[string]lua.LValue{}
 		for name := range strings.FieldsSeq(names) {
 			function := full.GetField(full.GetGlobal(library), name).(*lua.LFunction)
+			if first, ok := firstNumericArgument[name]; ok {
+				function.GFunction = coerceArguments(function.GFunction, first)
+			}
 			function.GFunction = limitResult(function.GFunction)
 			found[library][name] = function
 		}
 	}
 	found["_G"][concatenateName] = full.NewFunction(limitResult(concatenate))
 	found["redis"] = map[string]lua.LValue{
-		"status_reply":       full.NewFunction(replyOfKind("ok")),
-		"error_reply":        full.NewFunction(replyOfKind("err")),
+		"status_reply":       full.NewFunction(statusReply),
+		"error_reply":        full.NewFunction(errorReply),
 		"log":                full.NewFunction(func(*lua.LState) int { return 0 }),
 		"replicate_commands": full.NewFunction(func(state *lua.LState) int { state.Push(lua.LTrue); return 1 }),
 	}
@@ -61,7 +65,11 @@ func openLibraries(state *lua.LState, call func([]string) (any, error)) {
 			table.RawSetString("pcall", function)
 			continue
 		case "string":
-			state.SetMetatable(lua.LString(""), indexedBy(state, table))
+			metatable := indexedBy(state, table)
+			for name, function := range stringArithmetic {
+				metatable.RawSetString(name, state.NewFunction(function))
+			}
+			state.SetMetatable(lua.LString(""), metatable)
 		}
 		table.Metatable = indexedBy(state, state.NewFunction(func(state *lua.LState) int {
 			state.RaiseError("%s is not available in lock scripts", strings.TrimPrefix(library+"."+state.Get(2).String(), "_G."))
@@ -96,11 +104,19 @@ func concatenate(state *lua.LState) int {
 	return 1
 }
 
-func replyOfKind(field string) lua.LGFunction {
-	return func(state *lua.LState) int {
-		state.Push(singleField(state, field, state.CheckString(1)))
-		return 1
+func statusReply(state *lua.LState) int {
+	state.Push(singleField(state, "ok", state.CheckString(1)))
+	return 1
+}
+
+// errorReply takes the first of several words as the error code, as Redis does.
+func errorReply(state *lua.LState) int {
+	text := strings.TrimPrefix(state.CheckString(1), "-")
+	if !strings.Contains(text, " ") {
+		text = "ERR " + text
 	}
+	state.Push(singleField(state, "err", text))
+	return 1
 }
 
 func redisCall(call func([]string) (any, error)) lua.LGFunction {

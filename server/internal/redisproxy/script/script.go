@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,7 +41,11 @@ func init() {
 }
 
 // Script is a compiled script. It is safe for concurrent use.
-type Script struct{ proto *lua.FunctionProto }
+type Script struct {
+	proto *lua.FunctionProto
+	// ReadOnly means that the script has the flag no-writes, which the caller of Run must enforce.
+	ReadOnly bool
+}
 
 // Compile parses a script of up to 16 KiB. Its errors are of type wire.Error.
 func Compile(source string) (s *Script, err error) {
@@ -55,6 +60,10 @@ func Compile(source string) (s *Script, err error) {
 			s, err = nil, wire.Errorf("cannot compile the script: %.200s", strings.TrimSpace(err.Error()))
 		}
 	}()
+	source, readOnly, err := cutShebang(source)
+	if err != nil {
+		return nil, err
+	}
 	chunk, err := parse.Parse(strings.NewReader(source), "script")
 	if err != nil {
 		return nil, err
@@ -63,14 +72,14 @@ func Compile(source string) (s *Script, err error) {
 		return nil, err
 	}
 	proto, err := lua.Compile(chunk, "script")
-	return &Script{proto}, err
+	return &Script{proto, readOnly}, err
 }
 
 // syntaxBounds counts the functions in a syntax tree.
 type syntaxBounds struct{ functions int }
 
 // apply checks the limits of a syntax tree, and replaces each a..b in it with a call of concatenate. The operator
-// itself could double the length of a string with every instruction.
+// itself could double the length of a string with every instruction. It also respells numbers; see number.go.
 func (b *syntaxBounds) apply(node reflect.Value, depth int) error {
 	var children []reflect.Value
 	switch node.Kind() {
@@ -78,6 +87,13 @@ func (b *syntaxBounds) apply(node reflect.Value, depth int) error {
 		if e, ok := node.Interface().(*ast.StringConcatOpExpr); ok {
 			function := &ast.IdentExpr{ExprBase: e.ExprBase, Value: concatenateName}
 			node.Set(reflect.ValueOf(&ast.FuncCallExpr{ExprBase: e.ExprBase, Func: function, Args: []ast.Expr{e.Lhs, e.Rhs}}))
+		}
+		if e, ok := node.Interface().(*ast.NumberExpr); ok {
+			n, ok := parseNumber(e.Value)
+			if !ok {
+				return fmt.Errorf("malformed number %s", e.Value)
+			}
+			e.Value = strconv.FormatFloat(n, 'e', -1, 64)
 		}
 		children, depth = append(children, node.Elem()), depth+1
 	case reflect.Pointer:

@@ -47,6 +47,39 @@ func TestResults(t *testing.T) {
 	}
 }
 
+// The results are those of Redis 7.0.
+func TestDialectOfRedis(t *testing.T) {
+	for source, want := range map[string]any{
+		`return {tonumber("1e3"), tonumber(" 0x1F "), tonumber("010"), tonumber("0x.8") * 2}`: []any{int64(1000), int64(31), int64(10), int64(1)},
+		`return {tonumber("ff", 16), tonumber(11, 2), tonumber("1.5", 10) * 2}`:               []any{int64(255), int64(3), int64(3)},
+		`return tonumber("0b1") or tonumber("1_0") or tonumber("") or tonumber(false)`:        nil,
+		`return {"010" + 0, 20 - "010", "010" * "010", "010" / 2}`:                            []any{int64(10), int64(10), int64(100), int64(5)},
+		`return {"010" % -3, "010" ^ 2, -"010", 010}`:                                         []any{int64(-2), int64(100), int64(-10), int64(10)},
+		`return {math.max("010", 9), ("abcdefghijkl"):sub("010")}`:                            []any{int64(10), "jkl"},
+
+		`return redis.error_reply("boom")`:   wire.Error("ERR boom"),
+		`return redis.error_reply("-X y")`:   wire.Error("X y"),
+		"#!lua\nreturn 1":                    int64(1),
+		"#!lua flags=allow-oom\nreturn 0x10": int64(16),
+	} {
+		if got, err := run(source); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %#v, %v; want %#v", source, got, err, want)
+		}
+	}
+	for source, want := range map[string]string{
+		`return "0b1" + 0`:        "cannot use a string value as a number",
+		`return "1" + {}`:         "cannot use a table value as a number",
+		"#!js\nreturn 1":          "starts with #!lua",
+		"#!lua flags=x\nreturn 1": "unknown shebang flag x",
+		"#!lua name=a\nreturn 1":  "unknown shebang option name=a",
+		"#!lua\nerror('x')":       "script:2: x",
+	} {
+		if got, err := run(source); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %#v, %v; want an error with %q", source, got, err, want)
+		}
+	}
+}
+
 func TestFailedCommandEndsScript(t *testing.T) {
 	if got, err := run(`redis.pcall("fail") return 0`); !errors.Is(err, errCommand) {
 		t.Errorf("got %v, %v; want the command's error", got, err)
