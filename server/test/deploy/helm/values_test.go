@@ -153,7 +153,7 @@ func TestShippedValuesLetServersWaitForASpareVoter(t *testing.T) {
 	}
 	for _, file := range files {
 		out, err := render("--values="+file,
-			"--set=image.repository=holdfast,tls.existingSecret=tls,auth.serviceAccounts.issuer=https://oidc.example.com/id/1")
+			"--set=image.repository=holdfast,tls.certManager.enabled=false,tls.existingSecret=tls,auth.serviceAccounts.issuer=https://oidc.example.com/id/1")
 		check(t, err)
 		_, setting, _ := strings.Cut(out, "shutdown_wait: ")
 		setting, _, _ = strings.Cut(setting, "\n")
