@@ -195,6 +195,9 @@ func (d *drill) control(ctx context.Context, r *round) error {
 
 // startPrimary is like startCluster, but also prepares standbys in a second region.
 func (r *round) startPrimary(ctx context.Context) (err error) {
+	if err := os.MkdirAll(r.backupStore(), 0o700); err != nil {
+		return err
+	}
 	var setup devcluster.Config
 	if err := r.setUpSecurity(&setup); err != nil {
 		return err
