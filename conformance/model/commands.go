@@ -47,7 +47,7 @@ func (s *Session) matches(c Command) bool {
 }
 
 // sessionID derives the ID of the n-th session with a four-round Feistel permutation of 62 bits
-// (HF-2.1, ADR 40).
+// (HF-2.1).
 func sessionID(key, n uint64) uint64 {
 	if key == 0 {
 		return n

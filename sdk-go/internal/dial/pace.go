@@ -13,7 +13,7 @@ import (
 var processPacer pacer
 
 // pacer starts one dial per round of the Go scheduler, which has no priorities. In a process with thousands of
-// clients, TLS handshakes would otherwise delay renewals until these time out and dial too (ADR 66).
+// clients, TLS handshakes would otherwise delay renewals until these time out and dial too.
 //
 // Urgent dials go first, in the order of their deadlines. Of the others, the latest goes first, because an
 // old one may not complete before its request times out. The dial timeout bounds the queue. The zero value is

@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// ADR 66
 func TestTimeoutInQueueDoesNotCountAgainstNode(t *testing.T) {
 	healthy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/proto")
@@ -50,7 +49,6 @@ func TestTimeoutInQueueDoesNotCountAgainstNode(t *testing.T) {
 	}
 }
 
-// ADR 66
 func TestBatchYieldsToUrgentDials(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()

@@ -1,5 +1,5 @@
 // Package failover detects that a node has missed a leader election, so that a client can abandon
-// its calls there without waiting for their timeouts (HF-11.7, ADR 39).
+// its calls there without waiting for their timeouts (HF-11.7).
 //
 // While a call is outstanding at a node, its Monitor long-polls another endpoint, the witness, for a
 // leader in a later Raft term than the node has reported. If there is one and the node does not

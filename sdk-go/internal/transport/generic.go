@@ -11,7 +11,7 @@ import (
 
 const (
 	// genericDialTimeout is short, because a call that is not idempotent can move to another endpoint
-	// only after its dial has failed (ADR 36).
+	// only after its dial has failed.
 	genericDialTimeout = 2 * time.Second
 
 	// Each concurrent call needs its own connection. With the default of 2, most would have to dial.

@@ -17,7 +17,7 @@ import (
 const MaxBatchesInFlight = 2
 
 const (
-	dialTimeout = AttemptTimeout << MaxTimeoutLevel // as long as the longest attempt (ADR 36)
+	dialTimeout = AttemptTimeout << MaxTimeoutLevel // as long as the longest attempt
 
 	pingInterval = 12 * time.Second // renewals at the default TTL come sooner, so pings are rare
 	pingTimeout  = 5 * time.Second

@@ -22,7 +22,7 @@ const (
 )
 
 // limiters holds one semaphore per kind. Without them, thousands of attempts that start together
-// would time out together, and net/http would dial for each until it has a connection (ADR 35).
+// would time out together, and net/http would dial for each until it has a connection.
 type limiters [numLimiters]chan struct{}
 
 func newLimiters() limiters {

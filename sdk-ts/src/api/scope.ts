@@ -1,4 +1,4 @@
-/** Tracks the scopes that `using`, `within` and `run` open (HF-11.5, ADR 37). */
+/** Tracks the scopes that `using`, `within` and `run` open (HF-11.5). */
 import type { AsyncContext } from "../platform/platform.js";
 import type { ProcessRef } from "../platform/timers.js";
 import type { Claim } from "../types.js";

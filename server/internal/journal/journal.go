@@ -15,7 +15,7 @@
 //
 // A consumer that writes files must also decide what a disk failure means. The audit log may lose
 // nothing, so its Sync fails, and it stops the node once its buffer is full. The history must not affect
-// locking, so its Sync always succeeds, and it records a gap instead (ADR 51).
+// locking, so its Sync always succeeds, and it records a gap instead.
 package journal
 
 import (

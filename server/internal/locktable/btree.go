@@ -3,7 +3,7 @@ package locktable
 import "github.com/tidwall/btree"
 
 // The compiler generates all methods of a generic type again in every package that can reach the type,
-// even through unexported fields. To spare the importers of this package that work (ADR 64), fields
+// even through unexported fields. To spare the importers of this package that work, fields
 // hold B-trees as these types, which have no methods. setOf and mapOf convert them at no cost.
 type (
 	sortedSet[T any] btree.BTreeG[T]

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 )
 
-// nameIndex lists the locks of a namespace in name order (ADR 30).
+// nameIndex lists the locks of a namespace in name order.
 //
 // Listing is rare, and a fully sorted tree would dominate the cost of acquire and release. The
 // index is therefore only partly sorted: each bucket covers a range of names and is unordered

@@ -1,5 +1,5 @@
 // Package redisproxy serves the Redis commands that lock libraries use, on top of the public API of a cluster
-// (ADR 67, docs/guides/redis-proxy.md). It keeps no lock state, so any proxy can serve any command.
+// (docs/guides/redis-proxy.md). It keeps no lock state, so any proxy can serve any command.
 //
 // A key is a lock name, its value is in the metadata of an exclusive grant, and its TTL is the grant's lease.
 // A command or script runs against a view of the cluster, and its writes are buffered. Their net effect must be

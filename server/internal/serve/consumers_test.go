@@ -87,7 +87,7 @@ func TestAdmissionStateIsPublishedAfterChangesAndRestores(t *testing.T) {
 	}
 }
 
-// ADR 3, HF-15.4, HF-17.3, HF-20.5
+// HF-15.4, HF-17.3, HF-20.5
 func TestConsumerOrder(t *testing.T) {
 	s := newUnopenedServer(func() {})
 	s.audit.Store(new(audit.Log))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// heavyModules would make the first build much slower (ADR 64). They tend to arrive indirectly: for
+// heavyModules would make the first build much slower. They tend to arrive indirectly: for
 // example, the official OTLP exporter for HTTP imports gRPC.
 var heavyModules = []string{
 	"github.com/aws/aws-sdk-go-v2/service/s3",

@@ -1,8 +1,7 @@
 """A fork-safe HTTP/1.1 connection pool for the Connect client, built on asyncio and h11.
 
 Connect's default HTTP engine uses process-wide threads. A forked child does not inherit them, so
-its first call would hang. This pool belongs to one client, and a child simply creates a new one
-(ADR 14).
+its first call would hang. This pool belongs to one client, and a child simply creates a new one.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ from .._runtime.engine import with_timeout
 from .command import before_send
 from .credentials import Credentials
 
-CONNECT_TIMEOUT = 12.0  # seconds; equals the max attempt timeout (ADR 36)
+CONNECT_TIMEOUT = 12.0  # seconds; equals the max attempt timeout
 MAX_UNREAD_BYTES = 256 << 10  # unread bytes at which a connection applies backpressure
 MAX_IDLE_CONNECTIONS = 4
 IDLE_TRIM_DELAY = 1.0  # seconds for which extra idle connections are kept for the next burst

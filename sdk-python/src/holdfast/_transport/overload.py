@@ -1,4 +1,4 @@
-"""Pauses and the retry budget, which relieve an overloaded cluster (ADR 66)."""
+"""Pauses and the retry budget, which relieve an overloaded cluster."""
 
 from __future__ import annotations
 

@@ -112,7 +112,7 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
 const waitForever = time.Duration(-1)
 
 // runLock runs in two processes: the wrapper that the user started, and the supervisor that the
-// wrapper spawns (ADR 41).
+// wrapper spawns.
 func runLock(ctx context.Context, env *cmdutil.Env, names, command []string, f *lockFlags) error {
 	if !supervise.IsSupervisor() {
 		code, err := supervise.Wrap()

@@ -1,5 +1,5 @@
 // Package autopilot decides which members of a cluster vote, and when dead members are removed
-// (HF-26, ADR 58). It performs no I/O and reads no clock: the leader passes in what it observes, makes
+// (HF-26). It performs no I/O and reads no clock: the leader passes in what it observes, makes
 // the one change that is returned, and asks again.
 //
 // For example, A, B and C vote, C dies, and D joins as a learner. C is not demoted at first, because

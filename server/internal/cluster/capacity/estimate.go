@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 )
 
-// The lock table divides a capacity among the principals (HF-16.11, ADR 26). It counts nominal sizes, of which
+// The lock table divides a capacity among the principals (HF-16.11). It counts nominal sizes, of which
 // a small lock uses a fifth and other state up to twice as much. The leader therefore keeps the capacity at
 // the bytes that are counted now, plus those that fit below the watermark at their nominal size, and
 // below the memory limit in the worst case.

@@ -1,4 +1,4 @@
-// Package capacity keeps the lock table within the memory of the nodes (HF-10.6, HF-16.11, ADR 26).
+// Package capacity keeps the lock table within the memory of the nodes (HF-10.6, HF-16.11).
 //
 // Every node stores the whole table, so a table that outgrows memory would crash all nodes, and again on
 // every restart. The leader prevents this with two values. They go through the log, which keeps Apply

@@ -16,7 +16,7 @@ import (
 // Member addresses are stored in the Raft configuration, which only a leader can change. If a
 // majority restarted at new addresses, the cluster could never elect one. Nodes therefore exchange
 // their current addresses in every Describe call, and dial those in preference to the configured
-// ones (HF-10.8, ADR 25).
+// ones (HF-10.8).
 
 // describePeer calls Describe on a node and records the address that it reports.
 func (m *Manager) describePeer(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {

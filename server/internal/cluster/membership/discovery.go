@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
-// A node without state finds its cluster by discovery (HF-10.9, ADR 38). In each round, it calls
+// A node without state finds its cluster by discovery (HF-10.9). In each round, it calls
 // Describe on every address in --join. If any node belongs to a cluster, this node joins that
 // cluster. Otherwise, with BootstrapExpect = N, the node with the lowest ID bootstraps a cluster of
 // N voters once all N report that they have no state and see the same N nodes.

@@ -15,7 +15,7 @@ import (
 )
 
 // Two incarnations of a cluster would grant the same locks, so one of them stops when their nodes meet in a
-// handshake (HF-23.6, HF-23.9, ADR 55). The later one normally wins, because its tokens are higher. The
+// handshake (HF-23.6, HF-23.9). The later one normally wins, because its tokens are higher. The
 // exception is a restored or recovered node that no other node has joined. It is probably a mistake if the
 // old cluster still has a quorum, so it yields.
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // A copy of a backup cannot know which epochs other recoveries have used, so epochs come from the wall
-// clock: an epoch is a number of seconds since 2026-01-01 UTC (HF-23.4, ADR 55).
+// clock: an epoch is a number of seconds since 2026-01-01 UTC (HF-23.4).
 
 const (
 	epochOriginUnix = locktable.EpochOrigin

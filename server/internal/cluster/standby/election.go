@@ -1,4 +1,4 @@
-// Package standby measures the lag of a standby and promotes it to a regular node (HF-25, ADR 57).
+// Package standby measures the lag of a standby and promotes it to a regular node (HF-25).
 //
 // A running standby has a [Standby]. To be promoted, the node stops with a [Promotion], which the next
 // start in the same process completes by replacing the data directory.

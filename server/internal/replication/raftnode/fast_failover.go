@@ -12,7 +12,7 @@ import (
 // Fast failover
 //
 // Raft detects a dead leader only by a heartbeat timeout. But when a process exits, its connections
-// close and its port refuses new ones, which followers notice immediately (ADR 11). For example,
+// close and its port refuses new ones, which followers notice immediately. For example,
 // with voters A, B and C, where the leader A is killed:
 //
 //  1. B and C see A's connections close, dial A, and get ECONNREFUSED.

@@ -33,7 +33,7 @@ func (h hooks) TermEnded(term uint64) bool { return h.started.Load() && h.Term()
 
 // MustWithhold keeps uncommitted entries from non-voters, including a member's own removal. A
 // non-voter never campaigns, but nodes with another configuration may need its vote. With a longer
-// log than theirs it would reject them all, and no leader could be elected (ADR 29).
+// log than theirs it would reject them all, and no leader could be elected.
 func (h hooks) MustWithhold(term uint64, id raft.ServerID, index uint64) bool {
 	if !h.started.Load() {
 		return false

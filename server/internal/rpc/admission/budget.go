@@ -1,5 +1,5 @@
 // Package admission limits the memory, CPU time and file descriptors that clients can consume on a
-// node (HF-10.6, ADR 27). Budget accounts for memory, Limiter bounds CPU-heavy work,
+// node (HF-10.6). Budget accounts for memory, Limiter bounds CPU-heavy work,
 // ConnectionLimit bounds open connections, and Throttle and Pacer keep bursts from starving
 // Raft. All are safe for concurrent use.
 package admission

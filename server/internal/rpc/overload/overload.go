@@ -1,5 +1,5 @@
 // Package overload decides which work a node defers or refuses while requests wait too long for its CPU or
-// its log (HF-10.10, ADR 66).
+// its log (HF-10.10).
 //
 // The only input is the current queueing delay. As it grows, the node does the following, in order:
 //

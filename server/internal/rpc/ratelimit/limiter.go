@@ -1,5 +1,5 @@
 // Package ratelimit enforces the limits on tenants that are not replicated: rates and the number of
-// streams (HF-16.3 to HF-16.9, ADR 47).
+// streams (HF-16.3 to HF-16.9).
 //
 // Commands are limited on the leader before they are proposed, so one bucket covers the whole
 // cluster. Reads, streams and failed authentications are limited on the node that receives them.

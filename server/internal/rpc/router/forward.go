@@ -143,7 +143,7 @@ func (b *forwardBatcher) sendLoop() {
 }
 
 // mayLinger reports whether a batch consists only of acquires with a wait limit. The leader may
-// delay such a batch until a release arrives (ADR 17). That release could be next in this queue, so
+// delay such a batch until a release arrives. That release could be next in this queue, so
 // the sender must not wait for the response.
 func mayLinger(batch []*pendingCall) bool {
 	for _, pending := range batch {

@@ -1,4 +1,4 @@
-// Package encryption implements envelope encryption of stored data with Tink (ADR 49).
+// Package encryption implements envelope encryption of stored data with Tink.
 //
 // Data is encrypted with the data keys of a Keyring. The keyring is stored as a Tink keyset, which
 // is encrypted with a wrapping key from a KeySource. The wrapping key is needed only to load or

@@ -1,5 +1,5 @@
 // Package supervise runs a command so that neither it nor its descendants (its workers) outlive
-// the lock that protects them (ADR 41). There are three process groups:
+// the lock that protects them. There are three process groups:
 //
 //	wrapper            started by the caller, in the caller's group; relays signals (Wrap)
 //	└─ supervisor      holds the lock and adopts orphaned workers (Attach)

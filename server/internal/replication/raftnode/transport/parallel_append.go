@@ -9,7 +9,7 @@ import (
 // Parallel append
 //
 // hashicorp/raft writes an entry to the leader's disk and only then replicates it, so a commit
-// takes two disk writes in sequence. Parallel append overlaps them (ADR 10). For example, with a
+// takes two disk writes in sequence. Parallel append overlaps them. For example, with a
 // follower that has acknowledged index 10:
 //
 //  1. Raft calls StoreLogs with entry 11. Before the write, the node calls SendEarly.

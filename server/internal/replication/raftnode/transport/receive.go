@@ -57,7 +57,7 @@ func (t *Transport) Serve(local Receiver) {
 
 // Deliver adjusts one inbound request and passes it to Raft, or responds to it directly.
 //
-// A vote must depend only on the candidate's log (ADR 29). Raft also requires the candidate's ID to
+// A vote must depend only on the candidate's log. Raft also requires the candidate's ID to
 // be a known voter, so a node that missed a promotion would reject the promoted node while being
 // too far behind to win itself. Raft uses the ID for nothing else, so Deliver substitutes a known
 // one. A removed node still fails its pre-vote because of its log. A learner could now win, so it

@@ -2,7 +2,7 @@
 // keeps the AWS SDK out of programs that embed a node.
 //
 // The SDK supplies the configuration, the credentials, the signature and the retry policy. Its generated
-// S3 client is larger than the rest of the server, so this package builds the requests itself (ADR 64).
+// S3 client is larger than the rest of the server, so this package builds the requests itself.
 package s3store
 
 import (

@@ -1,4 +1,4 @@
-// Package wal puts a write-ahead log in front of the bbolt database (ADR 20).
+// Package wal puts a write-ahead log in front of the bbolt database.
 //
 // A bbolt transaction needs two syncs, while a WAL append needs one. The WAL file has two segments.
 // When the active segment fills up, appends move to the other one, and a goroutine flushes the full

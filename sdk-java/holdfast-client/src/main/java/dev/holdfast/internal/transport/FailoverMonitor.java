@@ -19,7 +19,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 
 /**
- * Detects that a node has missed a leader election (HF-11.7, ADR 39).
+ * Detects that a node has missed a leader election (HF-11.7).
  *
  * <p>While a call is outstanding at the node, the monitor long-polls another endpoint, the witness, for a leader in a
  * later Raft term than the node has reported. If there is one and the node does not confirm that term, the node's

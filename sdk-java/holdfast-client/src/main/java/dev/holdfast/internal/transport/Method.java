@@ -17,7 +17,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 
 /**
- * An RPC of the Holdfast API. These constants replace generated gRPC stubs (ADR 15).
+ * An RPC of the Holdfast API. These constants replace generated gRPC stubs.
  *
  * @param descriptor the gRPC method descriptor
  * @param cluster extracts the cluster ID, epoch and leader from a response
