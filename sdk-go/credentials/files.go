@@ -12,6 +12,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const fileCheckInterval = time.Second
@@ -56,7 +59,7 @@ func (w *watchedFiles[T]) load() (err error) {
 		if path == "" {
 			continue
 		}
-		if contents[i], err = os.ReadFile(path); err != nil {
+		if contents[i], err = readText(path); err != nil {
 			return err
 		}
 	}
@@ -68,6 +71,15 @@ func (w *watchedFiles[T]) load() (err error) {
 		w.contents, w.value = contents, value
 	}
 	return err
+}
+
+// readText returns a file as UTF-8. Windows editors and shells add a byte order mark, and may use UTF-16.
+func readText(path string) ([]byte, error) {
+	data, err := os.ReadFile(path)
+	if err == nil {
+		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
+	}
+	return data, err
 }
 
 // TLSFiles is a TLS configuration that follows PEM files on disk. While the files are missing or

@@ -12,7 +12,7 @@ import pytest
 
 import holdfast
 from holdfast._gen.holdfast.v1.errors_pb import ErrorReason
-from holdfast._transport import token_sources
+from holdfast._transport import credentials, token_sources
 from nodes import FakeNode, ok, reject_with
 
 VECTORS = json.loads(
@@ -43,6 +43,20 @@ def test_secret_passed_as_path_is_hidden() -> None:
             with pytest.raises(holdfast.InvalidArgumentError, match="expected the path") as e:
                 holdfast.Client("https://localhost:1", **option)
             assert "s3cret" not in str(e.value)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
+def test_token_file_may_have_a_byte_order_mark(tmp_path: Path, encoding: str) -> None:
+    (tmp_path / "token").write_text("\ufeffs3cret\r\n", encoding)
+    source = credentials.load_token(None, tmp_path / "token")
+    assert isinstance(source, token_sources.WatchedFiles)
+    assert source.get() == "s3cret"
+
+
+def test_pem_file_in_utf16_is_refused_by_name(tmp_path: Path) -> None:
+    (tmp_path / "ca.pem").write_text("-----BEGIN CERTIFICATE-----\r\n", "utf-16")
+    with pytest.raises(holdfast.InvalidArgumentError, match=r"ca\.pem is encoded in UTF-16"):
+        holdfast.Client("https://localhost:1", tls=holdfast.TLSFiles(ca=tmp_path / "ca.pem"))
 
 
 def test_tls_option_of_wrong_type_is_rejected() -> None:

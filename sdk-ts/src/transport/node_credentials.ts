@@ -19,6 +19,12 @@ const SECRET = /hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----/;
 
 type Watched<T> = (reload?: boolean) => T;
 
+/** Reads a file that may have a byte order mark, in UTF-8 or UTF-16, as Windows editors and shells write it. */
+function readText(path: string): string {
+  const bytes = readFileSync(path);
+  return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
+}
+
 /**
  * Returns a function that yields the last valid value parsed from files. It compares contents, because
  * modification times are unreliable when a rotation swaps symbolic links. An absent path has empty contents.
@@ -34,7 +40,7 @@ function watchFiles<T>(field: string, paths: (string | undefined)[], parse: (con
   let value: T;
   const load = (): void => {
     checkedAt = real.monotonicNow();
-    const current = absolute.map((path) => (path ? readFileSync(path, "utf8") : ""));
+    const current = absolute.map((path) => (path ? readText(path) : ""));
     if (current.some((text, i) => text !== contents[i])) [value, contents] = [parse(current), current];
   };
   try {

@@ -1,9 +1,10 @@
 /** Token options (HF-11.14). The conformance suite covers rotation against secured nodes. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
@@ -41,6 +42,16 @@ test("a secret that is passed as a path is hidden", () => {
   for (const secret of vectors.secrets_as_paths) {
     assert.throws(() => createClient({ endpoints, authTokenFile: secret }), invalid);
     assert.throws(() => createClient({ endpoints, tls: { certFile: secret } }), invalid);
+  }
+});
+
+test("a file may have a byte order mark", (t) => {
+  const dir = mkdtempSync(`${tmpdir()}/holdfast-`);
+  t.after(() => rmSync(dir, { recursive: true }));
+  const text = "\ufeffs3cret\r\n";
+  for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
+    writeFileSync(`${dir}/token`, bytes);
+    assert.equal(loadToken(undefined, `${dir}/token`)?.cached(), "s3cret");
   }
 });
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import ipaddress
+import json
 import os
 import re
 import ssl
@@ -140,7 +142,7 @@ def load_token(
             if token:
                 raise ValueError(f"cannot be combined with {token_name}")
             paths: list[FilePath] = [_absolute(path)]
-            return WatchedFiles(paths, lambda data: parse_token(data[0].decode("latin-1")))
+            return WatchedFiles(paths, lambda data: parse_token(_decode(data[0])))
     if callable(token):
         return CallbackToken(token)
     with _validating(token_name):
@@ -167,7 +169,13 @@ def load_tls(
             raise ValueError("must be an ssl.SSLContext or TLSFiles, such as TLSFiles(ca=path)")
         ca, cert, key = (_absolute(p) if p else None for p in (tls.ca, tls.cert, tls.key))
 
-    def parse(_: list[bytes]) -> ssl.SSLContext:
+    paths: list[FilePath] = [path for path in (ca, cert, key) if path]
+
+    def parse(contents: list[bytes]) -> ssl.SSLContext:
+        for path, data in zip(paths, contents, strict=True):
+            # OpenSSL opens the files itself, and skips only the byte order mark of UTF-8.
+            if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+                raise ValueError(f"{path} is encoded in UTF-16; save it as UTF-8")
         context = ssl.create_default_context(cafile=ca)
         if cert:
             context.load_cert_chain(cert, key, password="")  # Never prompt on the terminal.
@@ -175,9 +183,13 @@ def load_tls(
             raise ValueError("a private key requires a client certificate")
         return context
 
-    paths: list[FilePath] = [path for path in (ca, cert, key) if path]
     with _validating("tls"):
         return WatchedFiles(paths, parse) if paths else None
+
+
+def _decode(data: bytes) -> str:
+    """Decode a file that may have a byte order mark, as Windows editors and shells add."""
+    return data.decode(json.detect_encoding(data), "replace")
 
 
 def _absolute(path: FilePath) -> str:

@@ -58,11 +58,19 @@ final class WatchedFiles<T> {
     }
   }
 
+  /** Reads a file that may have a byte order mark, in UTF-8 or UTF-16, as Windows editors and shells write it. */
+  private static String readText(Path path) throws IOException {
+    byte[] bytes = Files.readAllBytes(path);
+    boolean utf16 = bytes.length > 0 && (bytes[0] == (byte) 0xff || bytes[0] == (byte) 0xfe);
+    String text = new String(bytes, utf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8);
+    return text.startsWith("\ufeff") ? text.substring(1) : text;
+  }
+
   private void load() throws IOException, GeneralSecurityException {
     checkedAt = System.nanoTime();
     String[] current = new String[paths.length];
     for (int i = 0; i < paths.length; i++) {
-      current[i] = paths[i] == null ? null : Files.readString(paths[i], StandardCharsets.ISO_8859_1);
+      current[i] = paths[i] == null ? null : readText(paths[i]);
     }
     if (!Arrays.equals(current, contents)) {
       value = parser.parse(current);

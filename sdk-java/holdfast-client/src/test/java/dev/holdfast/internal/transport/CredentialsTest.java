@@ -14,6 +14,9 @@ import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Vectors;
 import dev.holdfast.internal.session.Fakes;
+import java.nio.charset.Charset;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
@@ -25,6 +28,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Tests credential options (HF-11.14, HF-11.15). The conformance suite covers rotation against secured nodes. */
 class CredentialsTest {
@@ -67,6 +71,15 @@ class CredentialsTest {
         Exception e = assertThrows(InvalidArgumentException.class, () -> transport("https://n1", Map.of(name, secret)));
         assertFalse(e.toString().contains("s3cret"), e.toString());
       }
+    }
+  }
+
+  @Test
+  void fileMayHaveByteOrderMark(@TempDir Path dir) throws Exception {
+    for (String encoding : List.of("UTF-8", "UTF-16LE", "UTF-16BE")) {
+      Path file = Files.writeString(dir.resolve("token"), "\ufeffs3cret\r\n", Charset.forName(encoding));
+      Transport transport = transport("localhost:1", Map.of("HOLDFAST_AUTH_TOKEN_FILE", file.toString()));
+      assertEquals("s3cret", transport.credentials.token(false));
     }
   }
 
