@@ -205,6 +205,7 @@ def use_sessions(api):
 def use_access_control(api):
     rules = [{"actions": ["lock"], "namespace": "default", "prefix": p} for p in ("left", "b/1")]
     policy = {"roles": [{"name": "billing", "subjects": ["token:billing"], "rules": rules}]}
+    assert api.call("CheckPolicy", {"policy": policy}) == {}
     api.call("SetPolicy", {"policy": policy}, expectedRevision="0")
     assert api.call("GetPolicy")["policy"] == policy
     created = api.call("CreateToken", {"name": "billing"}, ttl="600s")

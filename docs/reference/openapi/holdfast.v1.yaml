@@ -982,6 +982,25 @@ components:
       title: CheckAccessResponse
       additionalProperties: false
       description: CheckAccessResponse is the access decision.
+    holdfast.v1.CheckPolicyRequest:
+      type: object
+      properties:
+        policy:
+          title: policy
+          description: The new policy. Required.
+          $ref: '#/components/schemas/holdfast.v1.Policy'
+        rollback:
+          type: boolean
+          title: rollback
+          description: As in SetPolicyRequest.
+      title: CheckPolicyRequest
+      additionalProperties: false
+      description: CheckPolicyRequest contains the policy that a SetPolicyRequest would have.
+    holdfast.v1.CheckPolicyResponse:
+      type: object
+      title: CheckPolicyResponse
+      additionalProperties: false
+      description: CheckPolicyResponse confirms that the policy is valid.
     holdfast.v1.Claim:
       type: object
       properties:
@@ -2501,6 +2520,12 @@ components:
           title: cluster
           description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        arrivalTime:
+          title: arrival_time
+          description: |-
+            When the namespace came to this cluster, if that was during the period. Its earlier activity is
+             unknown here, so no figure of the whole period is exact (HF-19.4).
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
       title: GetStatsResponse
       additionalProperties: false
       description: GetStatsResponse describes the period from `start_time` to `end_time`.
@@ -6368,6 +6393,44 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.CheckAccessResponse'
+  /holdfast.v1.AuthService/CheckPolicy:
+    post:
+      tags:
+        - AuthService
+      summary: CheckPolicy
+      description: |-
+        CheckPolicy validates a policy as SetPolicy does, and fails with the same error, but changes
+         nothing. It requires the `admin` action.
+      operationId: AuthService_CheckPolicy
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.CheckPolicyRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.CheckPolicyResponse'
   /holdfast.v1.AuthService/CreateToken:
     post:
       tags:
@@ -6562,7 +6625,8 @@ paths:
       summary: SetPolicy
       description: |-
         SetPolicy atomically replaces the policy. It requires the `admin` action. An invalid policy
-         fails with INVALID_ARGUMENT and changes nothing.
+         fails with INVALID_ARGUMENT and changes nothing. So does one that adds a likely mistake, such as
+         a `*` inside a prefix (HF-15.1).
       operationId: AuthService_SetPolicy
       parameters:
         - name: Connect-Protocol-Version

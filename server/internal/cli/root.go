@@ -95,7 +95,7 @@ the next waiter.`,
 	root.AddCommand(newVersionCommand(env), &cobra.Command{
 		Use: "exit-codes", Short: "Exit codes used by holdfast", Long: exit.CodesHelp,
 	})
-	acceptDays(root)
+	parseValues(root)
 	return root
 }
 

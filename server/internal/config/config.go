@@ -13,7 +13,8 @@
 //
 // A setting can be a string, bool, number, time.Duration, encoding.TextUnmarshaler, a pointer to one
 // of these (nil if unset), or a []string. It can also be a map or a list of tagged structs, which has
-// no flag and is written as YAML or JSON in the environment.
+// no flag and is written as YAML or JSON in the environment. A string whose key is dir, or ends with _dir
+// or _file, is checked as a path.
 //
 // A section may have the methods Validate() error, which must not perform I/O, and CheckFiles()
 // error, which must not write. The methods of Config with the same names call them.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -13,7 +14,9 @@ import (
 	"github.com/agnivade/levenshtein"
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/xhit/go-str2duration/v2"
-	"go.yaml.in/yaml/v3"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/input/yamldoc"
 )
 
 const referenceHint = "see docs/reference/configuration.md"
@@ -30,8 +33,9 @@ func (s source) decode(target reflect.Value) error {
 		return nil
 	}
 	if text, ok := s.value.(string); ok && isStructured(target.Type()) {
-		if yaml.Unmarshal([]byte(text), &s.value) != nil {
-			return Errorf(referenceHint, "%s: must be valid YAML or JSON", s.name)
+		var err error
+		if s.value, err = decodeYAML(s.name, []byte(text)); err != nil {
+			return err
 		}
 		if err := checkKeys(s.name, "", s.value, target.Type()); err != nil {
 			return err
@@ -53,6 +57,51 @@ func (s source) decode(target reflect.Value) error {
 	return err
 }
 
+// decodeYAML returns the value of a file or variable. origin names it in errors.
+func decodeYAML(origin string, data []byte) (value any, err error) {
+	root, err := yamldoc.Parse(bytes.NewReader(data))
+	if invalid, ok := errors.AsType[*yamldoc.Error](err); ok {
+		return nil, Errorf(invalid.Hint(), "%s: %v", origin, invalid)
+	}
+	if root != nil {
+		err = root.Decode(&value)
+	}
+	switch {
+	case err == nil:
+		return value, nil
+	case !strings.Contains(err.Error(), " line "): // such errors quote a value, which may be a secret
+		return nil, Errorf("check the indentation, and quote values that start with punctuation", "%s: invalid YAML", origin)
+	}
+	return nil, Errorf("", "%s: %s", origin, oneLine(err))
+}
+
+// checkText refuses slips in the strings of a decoded setting. name is its source.
+func (f field) checkText(name string, value reflect.Value) (err error) {
+	switch value.Kind() {
+	case reflect.String:
+		switch {
+		case f.secret():
+			_, err = parse.Secret(value.String())
+		case f.isPath():
+			err = parse.Path(value.String())
+		default:
+			err = parse.Text(value.String())
+		}
+		if err != nil {
+			return Errorf("", "%s: %v", name, err)
+		}
+	case reflect.Slice, reflect.Map:
+		for key, item := range value.Seq2() {
+			err = cmp.Or(err, f.checkText(fmt.Sprintf("%s[%v]", name, key), item))
+		}
+	case reflect.Struct:
+		for _, child := range fieldsOf(value.Type()) {
+			err = cmp.Or(err, child.checkText(name+"."+child.key, value.FieldByIndex(child.Index)))
+		}
+	}
+	return err
+}
+
 // convert parses a scalar as the given type. Its errors omit the value, which may be a secret.
 func convert(from, to reflect.Type, value any) (any, error) {
 	var (
@@ -62,7 +111,7 @@ func convert(from, to reflect.Type, value any) (any, error) {
 	)
 	switch {
 	case isText(to):
-		value = text
+		return text, parse.Text(text)
 	case to == durationType:
 		want = "a duration such as 500ms, 30s, 1h30m or 30d"
 		value, err = str2duration.ParseDuration(text)
@@ -70,21 +119,21 @@ func convert(from, to reflect.Type, value any) (any, error) {
 		want = "true or false"
 		value, err = strconv.ParseBool(text)
 	case zero.CanInt():
-		want = "an integer"
-		value, err = strconv.ParseInt(text, 10, to.Bits())
+		want = "an integer in decimal digits"
+		value, err = parse.Int(text, to.Bits())
 	case zero.CanUint():
-		want = "a non-negative integer"
-		value, err = strconv.ParseUint(text, 10, to.Bits())
+		want = "a non-negative integer in decimal digits"
+		value, err = parse.Uint(text, to.Bits())
 	case zero.CanFloat():
 		want = "a number"
-		value, err = strconv.ParseFloat(text, to.Bits())
+		value, err = parse.Float(text)
 	case to.Kind() == reflect.String && from.Kind() != reflect.String:
 		return nil, errors.New("must be a string; quote values that look like numbers or booleans")
 	case to.Kind() == reflect.Slice && from.Kind() == reflect.String:
 		value = splitList(text)
 	}
 	if err != nil {
-		return nil, errors.New("must be " + want)
+		return nil, cmp.Or(parse.Text(text), errors.New("must be "+want))
 	}
 	return value, nil
 }

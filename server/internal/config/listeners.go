@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 // Client configures the client port.
@@ -72,6 +74,9 @@ func (c *Config) validateListeners() error {
 			return Errorf("give each listener its own port", "%s and %s are both %s", other, l.key, l.address)
 		}
 		used[l.address] = l.key
+	}
+	if _, err := parse.URL(c.Client.Advertise); err != nil && c.Client.Advertise != "" {
+		return Errorf("example: https://n1.example.com:7480", "client.advertise: %v", err)
 	}
 	if c.Peer.Advertise == "" {
 		return nil

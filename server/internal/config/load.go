@@ -1,20 +1,17 @@
 package config
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/agnivade/levenshtein"
 	"github.com/knadh/koanf/v2"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 // The flag and the variable that name the configuration file.
@@ -22,10 +19,6 @@ const (
 	fileFlag = "config"
 	fileEnv  = envPrefix + "CONFIG"
 )
-
-// secretPattern matches an admin token, an API token, a JWT or a PEM-encoded private key. Such a
-// value is rejected in other settings than secrets, because errors and logs quote paths and names.
-var secretPattern = regexp.MustCompile(`hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----`)
 
 // AddFlags defines --config and the flags of all settings.
 func AddFlags(flags *pflag.FlagSet) { addFlags(flags, reflect.TypeFor[Config]()) }
@@ -77,9 +70,12 @@ func Load(flags *pflag.FlagSet, getenv func(string) string) (*Config, error) {
 }
 
 func load(root reflect.Value, flags *pflag.FlagSet, getenv func(string) string) error {
-	path := getenv(fileEnv)
+	origin, path := fileEnv, getenv(fileEnv)
 	if flags.Changed(fileFlag) {
-		path = flags.Lookup(fileFlag).Value.String()
+		origin, path = "--"+fileFlag, flags.Lookup(fileFlag).Value.String()
+	}
+	if err := parse.Path(path); err != nil {
+		return Errorf("", "%s: %v", origin, err)
 	}
 	file := koanf.New(".")
 	if path != "" {
@@ -98,10 +94,14 @@ func load(root reflect.Value, flags *pflag.FlagSet, getenv func(string) string) 
 			sources = append(sources, source{"--" + f.flag(), flags.Lookup(f.flag()).Value.String()})
 		}
 		for _, s := range sources {
-			if !f.secret() && secretPattern.MatchString(fmt.Sprint(s.value)) {
+			if !f.secret() && parse.ContainsSecret(fmt.Sprint(s.value)) { // errors and logs quote paths and names
 				return Errorf("save the secret in a file, and pass its path", "%s: must not contain a token or a private key", s.name)
 			}
-			if err := s.decode(root.FieldByIndex(f.Index)); err != nil {
+			target := root.FieldByIndex(f.Index)
+			if err := s.decode(target); err != nil {
+				return err
+			}
+			if err := f.checkText(s.name, target); err != nil {
 				return err
 			}
 		}
@@ -139,16 +139,9 @@ func (f yamlFile) Read() (map[string]any, error) {
 	if err != nil {
 		return nil, Errorf("check --config and "+fileEnv, "cannot read the configuration: %v", err)
 	}
-	var document any
-	decoder := yaml.NewDecoder(bytes.NewReader(data))
-	if err := decoder.Decode(&document); err != nil && !errors.Is(err, io.EOF) {
-		if !strings.Contains(err.Error(), " line ") { // such errors quote a value, which may be a secret
-			return nil, Errorf("check the indentation, and quote values that start with punctuation", "%s: invalid YAML", f.path)
-		}
-		return nil, Errorf("", "%s: %s", f.path, oneLine(err))
-	}
-	if !errors.Is(decoder.Decode(new(any)), io.EOF) {
-		return nil, Errorf("remove the --- separator", "%s: must contain a single YAML document", f.path)
+	document, err := decodeYAML(f.path, data)
+	if err != nil {
+		return nil, err
 	}
 	values, _ := document.(map[string]any) // checkKeys rejects other types
 	return values, checkKeys(f.path, "", document, f.root)

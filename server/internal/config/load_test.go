@@ -174,3 +174,44 @@ func TestSecretsAndLists(t *testing.T) {
 		}
 	}
 }
+
+// HF-13.1
+func TestSlipsAreRefusedInEverySource(t *testing.T) {
+	for in, want := range map[input]string{
+		{file: `dir: "data\r"`}:                   "node.yaml: dir: contains a carriage return",
+		{file: "audit:\n  dir: |\n    audit\n"}:   "audit.dir: contains a line break",
+		{file: `join: ["a:1 "]`}:                  "join[0]: begins or ends with white space",
+		{file: "auth: {oidc: [{ca_file: ~/ca}]}"}: "auth.oidc[0].ca_file: begins with a ~",
+		{file: "client_port: 0x1d38"}:             "must be an integer in decimal digits",
+		{env: `HOLDFAST_DIR="data"`}:              "HOLDFAST_DIR: is enclosed in quotes",
+		{env: "HOLDFAST_ADMIN_TOKEN='a'"}:         "HOLDFAST_ADMIN_TOKEN: is enclosed in quotes",
+		{env: "HOLDFAST_CONFIG=$ETC/a"}:           "HOLDFAST_CONFIG: contains a variable",
+		{args: "--dir --bootstrap"}:               "--dir: begins with --",
+		{args: "--backup-url s3:/bucket"}:         "looks like a URL",
+		{args: "--encryption-key ~/key"}:          "begins with a ~",
+		{args: "--client-advertise n1:7480"}:      "client.advertise: must be an http",
+	} {
+		if _, err := Load(in.prepare(t, reflect.TypeFor[Config]())); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: got %v, want %q", in, err, want)
+		}
+	}
+	for _, in := range []input{{file: "client_port: 07400"}, {env: "HOLDFAST_CLIENT_PORT=07400"}, {args: "--client-port 07400"}} {
+		if got := in.mustLoad(t).ClientPort; got != 7400 {
+			t.Errorf("%+v: got port %d, want 7400", in, got)
+		}
+	}
+}
+
+// HF-13.1: this is what an environment file with CRLF line ends does.
+func TestNoVariableKeepsACarriageReturn(t *testing.T) {
+	for _, f := range settingsOf(reflect.TypeFor[Config]()) {
+		if f.secret() || f.Type.Kind() == reflect.Slice { // white space around these is dropped
+			continue
+		}
+		flags, _ := input{}.prepare(t, reflect.TypeFor[Config]())
+		_, err := Load(flags, func(name string) string { return map[string]string{f.env(): "1\r"}[name] })
+		if err == nil || !strings.Contains(err.Error(), f.env()+": contains a carriage return") {
+			t.Errorf("%s: got %v", f.env(), err)
+		}
+	}
+}

@@ -64,6 +64,11 @@ func eachSection[I any](c *Config, check func(I) error) error {
 func (f field) secret() bool { return f.Tag.Get("secret") != "" }
 func (f field) hidden() bool { return f.Tag.Get("hidden") != "" }
 
+func (f field) isPath() bool {
+	key := f.Tag.Get("key")
+	return key == "dir" || strings.HasSuffix(key, "_dir") || strings.HasSuffix(key, "_file")
+}
+
 // hasFlag excludes secrets, because other users can read a process's command line.
 func (f field) hasFlag() bool { return !f.secret() && !isStructured(f.Type) }
 

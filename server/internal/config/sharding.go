@@ -3,9 +3,10 @@ package config
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"net/url"
-	"os"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 // Sharding configures the distribution of namespaces over several clusters (HF-31.1).
@@ -81,10 +82,9 @@ func (c *Config) validateSharding() error {
 }
 
 func (c *Config) checkClusterURL(flag, endpoint string) error {
-	u, err := url.Parse(endpoint)
+	u, err := parse.URL(endpoint)
 	switch {
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
-		strings.TrimSuffix(endpoint, "/") != u.Scheme+"://"+u.Host:
+	case err != nil || strings.TrimSuffix(endpoint, "/") != u.Scheme+"://"+u.Host:
 		return Errorf("for example https://east.example.com:7480", "%s %q: must be an http or https URL with only a host and a port", flag, endpoint)
 	case u.Scheme == "http" && !c.Insecure && (c.TLS.Enabled() || c.Sharding.TokenFile+c.Sharding.CertFile != ""):
 		return Errorf("pass --insecure if a service mesh encrypts the traffic", "%s %q: must use https with TLS or a credential", flag, endpoint)
@@ -97,7 +97,7 @@ func (s Sharding) Token() (string, error) {
 	if s.TokenFile == "" {
 		return "", nil
 	}
-	data, err := os.ReadFile(s.TokenFile)
+	data, err := textfile.Read(s.TokenFile)
 	if err != nil {
 		return "", Errorf(shardingHint, "--sharding-token-file: %v", err)
 	}
@@ -112,14 +112,14 @@ func (s Sharding) Token() (string, error) {
 func (s Sharding) TLSConfig() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS13}
 	if s.CertFile != "" {
-		cert, err := tls.LoadX509KeyPair(s.CertFile, s.KeyFile)
+		cert, err := textfile.KeyPair(s.CertFile, s.KeyFile)
 		if err != nil {
 			return nil, Errorf(shardingHint, "--sharding-cert-file: %v", err)
 		}
 		config.Certificates = []tls.Certificate{cert}
 	}
 	if s.CAFile != "" {
-		data, err := os.ReadFile(s.CAFile)
+		data, err := textfile.Read(s.CAFile)
 		if err != nil {
 			return nil, Errorf(shardingHint, "--sharding-ca-file: %v", err)
 		}

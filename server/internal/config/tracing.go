@@ -2,9 +2,10 @@ package config
 
 import (
 	"cmp"
-	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 // Tracing configures OpenTelemetry tracing (HF-22).
@@ -89,9 +90,8 @@ func isRatio(x float64) bool { return x >= 0 && x <= 1 }
 
 // checkCollectorURL does not quote the URL, which may contain a password.
 func checkCollectorURL(source, text string) error {
-	if u, err := url.Parse(text); err != nil || u.Host == "" || u.User != nil || u.Scheme != "http" && u.Scheme != "https" {
-		return Errorf("for example http://localhost:4318; put credentials in OTEL_EXPORTER_OTLP_HEADERS",
-			"%s: must be an http:// or https:// URL without credentials", source)
+	if _, err := parse.URL(text); err != nil {
+		return Errorf("for example http://localhost:4318; put credentials in OTEL_EXPORTER_OTLP_HEADERS", "%s: %v", source, err)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -81,11 +82,41 @@ func (s authService) GetPolicy(ctx context.Context, _ *v1.GetPolicyRequest) (*v1
 }
 
 func (s authService) SetPolicy(ctx context.Context, req *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {
+	if err := s.checkPolicy(ctx, req.GetPolicy(), req.GetRollback()); err != nil {
+		return nil, err
+	}
 	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_SetPolicy{SetPolicy: req}})
 	if err.GetReason() == apierror.OutcomeUnknown {
 		err = &v1.Error{Reason: err.GetReason(), Message: err.GetMessage(), Hint: "run `holdfast policy get` to see the current policy"}
 	}
 	return reply.GetSetPolicy(), apierror.ToConnect(err)
+}
+
+func (s authService) CheckPolicy(ctx context.Context, req *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error) {
+	if err := s.checkPolicy(ctx, req.GetPolicy(), req.GetRollback()); err != nil {
+		return nil, err
+	}
+	return &v1.CheckPolicyResponse{}, nil
+}
+
+// checkPolicy refuses a policy that is invalid or adds a slip (HF-15.1). It reads the table only if there are slips.
+func (s authService) checkPolicy(ctx context.Context, p *v1.Policy, rollback bool) error {
+	next, invalid := protoconv.ParsePolicy(p)
+	if invalid != nil || len(slips.Find(next)) == 0 {
+		return apierror.ToConnect(invalid)
+	}
+	var current, previous policy.Document
+	err := s.readTable(ctx, false, guard.Requirement{Action: policy.Admin}, nil, func(t *tableView) {
+		current = t.AdmissionState().Policy.Document()
+		previous, _ = t.PreviousPolicy()
+	})
+	if err != nil {
+		return err
+	}
+	if added := slips.Added(next, current, previous, rollback); len(added) > 0 {
+		return apierror.ToConnect(apierror.Invalid("policy."+added[0].Field, added[0].Problem, ""))
+	}
+	return nil
 }
 
 // CreateToken generates the secret on the receiving node. Only its hash goes to the leader (HF-15.11).

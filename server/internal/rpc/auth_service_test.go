@@ -7,9 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 )
 
@@ -54,5 +59,28 @@ func TestOpenNodeEvaluatesButDoesNotEnforcePolicy(t *testing.T) {
 		if len(page.GetTokens()) != 1 || page.GetTokens()[0].GetName() != want || (req.GetPageToken() == "") != (want == "web") {
 			t.Errorf("ListTokens: got %v, %v; want %s", page, err, want)
 		}
+	}
+}
+
+// HF-15.1
+func TestPolicyMayKeepButNotAddSlips(t *testing.T) {
+	node, ctx := newSecuredNode(), t.Context()
+	service := authService{newTestServices(node)}
+	slip := policy.Document{Audit: []policy.AuditRule{{Namespace: "default", Prefix: "tenants/*/payments"}}}
+	check := func(rollback bool) error {
+		_, err := service.CheckPolicy(ctx, &v1.CheckPolicyRequest{Policy: policyproto.ToProto(slip), Rollback: rollback})
+		return err
+	}
+	_, refused := service.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: policyproto.ToProto(slip)})
+	if err := check(false); apierror.Detail(refused).GetField() != "policy.audit[0].prefix" || !proto.Equal(apierror.Detail(err), apierror.Detail(refused)) {
+		t.Errorf("a new slip: got %v from SetPolicy and %v from CheckPolicy", refused, err)
+	}
+	node.apply(&locktable.SetPolicy{Policy: slip})
+	if err := check(false); err != nil {
+		t.Errorf("a stored slip: %v", err)
+	}
+	node.apply(&locktable.SetPolicy{})
+	if again, rollback := check(false), check(true); again == nil || rollback != nil {
+		t.Errorf("a removed slip: got %v, and %v for a rollback", again, rollback)
 	}
 }

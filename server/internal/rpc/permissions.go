@@ -115,6 +115,7 @@ var permissions = map[string]permission{
 	api.AuthServiceGetPolicyProcedure:   {action: policy.Audit},
 	api.AuthServiceListTokensProcedure:  {action: policy.Audit},
 	api.AuthServiceSetPolicyProcedure:   {action: policy.Admin},
+	api.AuthServiceCheckPolicyProcedure: {action: policy.Admin},
 	api.AuthServiceCreateTokenProcedure: {action: policy.Admin},
 	api.AuthServiceRevokeTokenProcedure: {action: policy.Admin},
 }

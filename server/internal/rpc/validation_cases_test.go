@@ -300,6 +300,7 @@ var validationCases = map[string]methodCases{
 		valid: []string{`{"prefix":"frozen","reason":"repairs"}`},
 		bad: []badRequest{
 			{`{"prefix":"a"}`, invalidArgument, "reason", "1 to 1024 bytes"},
+			{`{"prefix":"a/*/b","reason":"repairs"}`, invalidArgument, "prefix", ""},
 			{`{"reason":"` + filler(1025) + `"}`, invalidArgument, "reason", "at most 1024 bytes"},
 		},
 	},
@@ -430,6 +431,13 @@ var validationCases = map[string]methodCases{
 		}, badNamespaces(`{"action":"lock","namespace":"%s"}`)),
 	},
 	"AuthService/SetPolicy": {
+		valid: []string{`{"policy":{}}`},
+		bad: []badRequest{
+			{`{}`, invalidArgument, "policy", "send an empty policy to remove all roles"},
+			{`{"policy":{"audit":[{}]}}`, invalidArgument, "policy.audit[0].namespace", "a namespace, or * for all"},
+		},
+	},
+	"AuthService/CheckPolicy": {
 		valid: []string{`{"policy":{}}`},
 		bad: []badRequest{
 			{`{}`, invalidArgument, "policy", "send an empty policy to remove all roles"},

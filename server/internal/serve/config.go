@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/url"
 	"strings"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/standby"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -251,8 +251,8 @@ func (c Config) advertisedURL(bound string) (string, error) {
 		address, err := advertisedAddr("", bound)
 		return c.scheme() + address, err
 	}
-	u, err := url.Parse(configured)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	u, err := parse.URL(configured)
+	if err != nil {
 		return "", &ConfigError{fmt.Sprintf("advertised client URL %q is not a URL", configured),
 			"example: http://10.0.0.1:7480"}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -207,6 +208,10 @@ var mishaps = []mishap{
 	{name: "a principal overloads a follower", cause: func(w *ward) { w.overload(1) }, want: []string{
 		"warning load: n0 has told clients to wait ...; the queueing delay is ...ms on n1; the load comes from token:crawler (7...%), token:billing (2...%)",
 	}},
+	{name: "a stored policy has a slip", size: 1, cause: func(w *ward) {
+		stored := policy.Document{Audit: []policy.AuditRule{{Namespace: "default", Prefix: "tenants/*/payments"}}}
+		w.must(w.nodes[0].server.submit(w.t.Context(), &locktable.SetPolicy{Policy: stored}))
+	}, want: []string{`warning policy: audit[0].prefix: "tenants/*/payments" contains *`}},
 	{name: "a token is not replaced", size: 1, cause: func(w *ward) { w.createToken("billing", "86400s") },
 		want: []string{"warning tokens: API token ... of token:billing expires at 2027-01-02"}},
 

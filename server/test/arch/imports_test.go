@@ -49,7 +49,7 @@ var layers = [][]string{
 	{"internal/lockname"},
 	{"internal/security/encryption"},
 	{"internal/age", "internal/wallclock"},
-	{"internal/fsutil"},
+	{"internal/fsutil", "internal/input"},
 	{"internal/dev/clockshift", "internal/dev/failpoint", "internal/dev/memnet", "internal/dev/ports"},
 }
 

@@ -139,7 +139,9 @@ export function StatsCoverage({ stats }: { stats: GetStatsResponse }) {
       Statistics since {formatTime(stats.startTime)} from node {stats.nodeId}. Percentiles are approximate.
       {stats.truncated && " This node has no data for the earlier part of the period; another node may."}
       {stats.restricted && " Locks that you may not read are left out."}
-      {stats.total?.activity?.accuracy !== StatsAccuracy.EXACT && " This name was not tracked for the whole period."}
+      {stats.arrivalTime
+        ? ` The namespace came to this cluster at ${formatTime(stats.arrivalTime)}; any earlier activity is left out.`
+        : stats.total?.activity?.accuracy !== StatsAccuracy.EXACT && " This name was not tracked for the whole period."}
     </div>
   );
 }

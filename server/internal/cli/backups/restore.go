@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/rehearsal"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )
@@ -29,7 +29,7 @@ func addLoadFlags(cmd *cobra.Command, o *backup.LoadOptions) {
 	flags := cmd.Flags()
 	flags.StringVar(&o.ClusterID, "cluster", "", "accept only a backup of the cluster with this `ID`")
 	flags.Func("from-epoch", "accept only a backup of this `epoch`", func(s string) error {
-		epoch, err := strconv.ParseUint(s, 10, 32)
+		epoch, err := parse.Uint(s, 32)
 		o.Epoch = new(uint32(epoch))
 		if err != nil {
 			return errors.New("must be an epoch that holdfast backup list shows")

@@ -26,9 +26,9 @@ func newDoctorCommand(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "doctor", Short: "Find problems in the cluster and suggest remedies", Args: cobra.NoArgs,
 		Long: `Check the quorum, new connections between all members, zones, replication lag, versions, clocks,
-disks, memory, load, quotas, certificates, API tokens, encryption keys, rollbacks, backups,
-standbys and sharding, and say what will run out at its current rate. One endpoint is enough to
-examine all members. The command writes only a probe to the backup store, works without a quorum,
+disks, memory, load, quotas, certificates, API tokens, the policy, encryption keys, rollbacks,
+backups, standbys and sharding, and say what will run out at its current rate. One endpoint is enough
+to examine all members. The command writes only a probe to the backup store, works without a quorum,
 and requires the monitor action.
 
 Exits with 0 if it finds at most notes, with 1 if it finds a problem or cannot evaluate a check,

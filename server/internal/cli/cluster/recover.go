@@ -69,7 +69,7 @@ The old files are kept in a subdirectory. See docs/guides/disaster-recovery.md.`
 	flags := cmd.Flags()
 	cmdutil.AddNodeConfigFlag(cmd, "its directory, key, peers and TLS files")
 	flags.String("dir", "", "data directory of the surviving node")
-	flags.StringVar(&f.Dir, "to", "", "write the new node to this empty directory, and leave --dir unchanged")
+	flags.StringVar(&f.Dir, "to", "", "write the new node to this empty `directory`, and leave --dir unchanged")
 	flags.Func("before-index", "discard the log entry with this `index` and all later ones", recoverycmd.SetLogIndex(&f.before))
 	flags.BoolVar(&f.discardChanges, "discard-changes", false, "let --before-index discard policy changes, token revocations and other administrative changes")
 	recoverycmd.AddFlags(cmd, &f.Options)

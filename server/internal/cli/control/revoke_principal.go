@@ -29,6 +29,9 @@ command lists them and exits with 1.`,
 		Example: `  holdfast revoke principal token:billing --all-namespaces --reason "token leaked"`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cmdutil.CheckSubjects("principal", args[0]); err != nil {
+				return err
+			}
 			if !cmdutil.IsPrincipal(args[0]) {
 				return exit.Usagef("use a principal that 'holdfast sessions' shows, such as token:billing", "invalid principal %q", args[0])
 			}

@@ -49,12 +49,14 @@ See docs/guides/history.md.`,
 					formatHistoryTime(req.EndTime), formatHistoryTime(req.StartTime))
 			}
 			req.Namespace, req.Name = env.Namespace, args[0]
-			res, err := fetchHistory(cmd.Context(), env, req, limit)
+			list := output.NewJSONList(env.Stdout, "intervals")
+			res, err := fetchHistory(cmd.Context(), env, req, limit, list)
 			if err != nil {
+				list.Abort()
 				return err
 			}
 			if env.Format == output.JSON {
-				return output.PrintJSON(env.Stdout, res)
+				return list.Close(res)
 			}
 			return printHistory(env, req, res)
 		},
@@ -73,11 +75,12 @@ See docs/guides/history.md.`,
 	return cmd
 }
 
-// fetchHistory merges pages, which may come from different nodes, until it has limit intervals.
-func fetchHistory(ctx context.Context, env *cmdutil.Env, req *holdfastv1.GetHistoryRequest, limit uint32) (*holdfastv1.GetHistoryResponse, error) {
+// fetchHistory merges pages, which may come from different nodes, until it has seen limit intervals. For JSON
+// output, the intervals go to list instead of the result.
+func fetchHistory(ctx context.Context, env *cmdutil.Env, req *holdfastv1.GetHistoryRequest, limit uint32, list *output.JSONList) (*holdfastv1.GetHistoryResponse, error) {
 	all := &holdfastv1.GetHistoryResponse{Complete: true}
-	for more := true; more; more = all.NextPageToken != "" && len(all.Intervals) < int(limit) {
-		req.PageSize, req.PageToken = min(limit-uint32(len(all.Intervals)), cmdutil.PageSize), all.NextPageToken
+	for more := true; more; more = all.NextPageToken != "" && limit > 0 {
+		req.PageSize, req.PageToken = min(limit, cmdutil.PageSize), all.NextPageToken
 		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetHistoryResponse, error) {
 			return n.History().GetHistory(ctx, req)
 		})
@@ -87,7 +90,12 @@ func fetchHistory(ctx context.Context, env *cmdutil.Env, req *holdfastv1.GetHist
 		if all.Complete { // names the first node that lacks records
 			all.Complete, all.NodeId, all.OldestTime, all.NewestTime = page.Complete, page.NodeId, page.OldestTime, page.NewestTime
 		}
-		all.Intervals, all.NextPageToken = append(all.Intervals, page.Intervals...), page.NextPageToken
+		if env.Format != output.JSON {
+			all.Intervals = append(all.Intervals, page.Intervals...)
+		} else if err := output.AppendJSON(list, page.Intervals); err != nil {
+			return nil, err
+		}
+		all.NextPageToken, limit = page.NextPageToken, limit-min(limit, uint32(len(page.Intervals)))
 		all.OpenTruncated = all.OpenTruncated || page.OpenTruncated
 		for _, gap := range page.Gaps {
 			all.Gaps = mergeGap(all.Gaps, gap)

@@ -18,7 +18,7 @@ import (
 )
 
 func newListCommand(env *cmdutil.Env) *cobra.Command {
-	list := &cmdutil.Listing{Env: env, Nothing: "no locks", Header: []string{"NAME", "MODE", "HOLDERS", "WAITING", "TOKEN", "AGE", "HOLDER"}}
+	list := &cmdutil.Listing{Env: env, Nothing: "no locks", Field: "locks", Header: []string{"NAME", "MODE", "HOLDERS", "WAITING", "TOKEN", "AGE", "HOLDER"}}
 	var limit int
 	cmd := &cobra.Command{
 		Use:     "ls [PREFIX]",
@@ -35,10 +35,16 @@ PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
 			}
 			prefix := strings.TrimSuffix(strings.Join(args, ""), "/")
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
-				res, err := env.FetchLocks(cmd.Context(), &holdfastv1.ListLocksRequest{Namespace: namespace, Prefix: prefix, Stale: list.Stale}, limit)
-				for _, l := range res.GetLocks() {
-					list.Row(lockRow(l)...)
-				}
+				request := &holdfastv1.ListLocksRequest{Namespace: namespace, Prefix: prefix, Stale: list.Stale}
+				res, err := env.EachLockPage(cmd.Context(), request, limit, func(page []*holdfastv1.Lock) error {
+					if env.Format == output.JSON {
+						return output.AppendJSON(list.JSON(), page)
+					}
+					for _, l := range page {
+						list.Row(lockRow(l)...)
+					}
+					return nil
+				})
 				if err == nil && prefix != "" && env.Format == output.Text {
 					noteCover(cmd.Context(), list, namespace, prefix)
 				}

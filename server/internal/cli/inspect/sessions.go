@@ -21,24 +21,35 @@ func newSessionsCommand(env *cmdutil.Env) *cobra.Command {
 		Example: `  holdfast sessions`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			list := output.NewJSONList(env.Stdout, "sessions")
+			var sessions []*holdfastv1.SessionInfo // only for the table, which is sorted
 			fetch := func(namespace string) (*holdfastv1.ListSessionsResponse, error) {
-				return env.FetchSessions(cmd.Context(), &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize, Stale: stale})
+				request := &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize, Stale: stale}
+				return env.EachSessionPage(cmd.Context(), request, func(page []*holdfastv1.SessionInfo) error {
+					if env.Format == output.JSON {
+						return output.AppendJSON(list, page)
+					}
+					sessions = append(sessions, page...)
+					return nil
+				})
 			}
 			res, err := fetch(env.NamespaceOrAll(all))
 			if err != nil {
+				list.Abort()
 				return err
 			}
 			if all { // the wildcard covers only one cluster
-				err = env.EachNamespace(cmd.Context(), stale, func(namespace string, remote bool) error {
-					if !remote {
-						return nil
+				err = env.EachNamespace(cmd.Context(), stale, func(namespace string, remote bool) (err error) {
+					if remote {
+						_, err = fetch(namespace)
 					}
-					more, err := fetch(namespace)
-					res.Sessions = append(res.Sessions, more.GetSessions()...)
 					return err
 				})
 			}
-			return cmp.Or(printSessions(env, res), err)
+			if env.Format == output.JSON {
+				return cmp.Or(list.Close(res), err)
+			}
+			return cmp.Or(printSessions(env, sessions), err)
 		},
 	}
 	cmdutil.AddStaleFlag(cmd, &stale)
@@ -46,19 +57,16 @@ func newSessionsCommand(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
-func printSessions(env *cmdutil.Env, all *holdfastv1.ListSessionsResponse) error {
-	if env.Format == output.JSON {
-		return output.PrintJSON(env.Stdout, all)
-	}
-	if len(all.GetSessions()) == 0 {
+func printSessions(env *cmdutil.Env, sessions []*holdfastv1.SessionInfo) error {
+	if len(sessions) == 0 {
 		fmt.Fprintln(env.Stderr, "no sessions")
 		return nil
 	}
-	slices.SortStableFunc(all.GetSessions(), func(x, y *holdfastv1.SessionInfo) int { // oldest first
+	slices.SortStableFunc(sessions, func(x, y *holdfastv1.SessionInfo) int { // oldest first
 		return cmp.Compare(y.GetAge().AsDuration(), x.GetAge().AsDuration())
 	})
 	t := output.NewTable(env.Stdout, "SESSION", "GRANTS", "WAITING", "TTL", "EXPIRES IN", "AGE", "NAMESPACE", "PRINCIPAL", "METADATA")
-	for _, s := range all.GetSessions() {
+	for _, s := range sessions {
 		metadata := s.GetMetadata()
 		if s.GetImplicit() {
 			metadata = strings.TrimSpace("(implicit) " + metadata)

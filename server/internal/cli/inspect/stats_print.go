@@ -71,7 +71,9 @@ func (r *statsReport) heading(resp *holdfastv1.GetStatsResponse) {
 	if resp.GetRestricted() {
 		r.WriteString("Only the locks that you may read are included.\n")
 	}
-	if !(figures{resp.GetTotal().GetActivity()}).exact() {
+	if at := resp.GetArrivalTime(); at != nil {
+		fmt.Fprintf(r, "The namespace came to this cluster at %s. Any earlier activity is not included.\n", at.AsTime().Local().Format(time.TimeOnly))
+	} else if !(figures{resp.GetTotal().GetActivity()}).exact() {
 		r.WriteString("Too many names were in use to track this one throughout. Try a shorter prefix or window.\n")
 	}
 }

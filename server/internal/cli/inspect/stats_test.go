@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/creack/pty"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
@@ -24,6 +25,15 @@ func TestStatsMarksInexactFigures(t *testing.T) {
 		if got := formatStats(&holdfastv1.GetStatsResponse{Total: total}); !strings.Contains(got, want) {
 			t.Errorf("%s: the report lacks %q:\n%s", accuracy, want, got)
 		}
+	}
+}
+
+// HF-19.4.
+func TestStatsNamesArrivalAsTheCause(t *testing.T) {
+	total := &holdfastv1.LockStats{Activity: &holdfastv1.LockActivity{Accuracy: holdfastv1.StatsAccuracy_STATS_ACCURACY_LOWER_BOUND}}
+	got := formatStats(&holdfastv1.GetStatsResponse{Total: total, ArrivalTime: timestamppb.Now()})
+	if !strings.Contains(got, "came to this cluster") || strings.Contains(got, "Too many names") {
+		t.Errorf("got:\n%s", got)
 	}
 }
 

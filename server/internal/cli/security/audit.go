@@ -56,6 +56,9 @@ each record is printed in full on its own line.`,
 			if limit == 0 {
 				return exit.Usagef("for example --limit 1000", "--limit must be at least 1")
 			}
+			if err := cmdutil.CheckSubjects("--principal", req.Principal); err != nil {
+				return err
+			}
 			if req.Principal != "" && !cmdutil.IsPrincipal(req.Principal) {
 				return exit.Usagef("for example --principal token:billing", "--principal must name a principal")
 			}
@@ -82,7 +85,7 @@ func listAuditRecords(ctx context.Context, env *cmdutil.Env, req *holdfastv1.Lis
 	ctx, stop := cmdutil.CancelOnInterrupt(ctx)
 	defer stop()
 	opts := holdfast.CallOptions{Idempotent: true}
-	var rows [][]string
+	t, found := output.NewTable(env.Stdout, "TIME", "PRINCIPAL", "ACTION", "RESULT", "NAMESPACE", "LOCKS", "DETAILS"), false
 	for more := true; more; more = limit > 0 && req.PageToken != "" {
 		req.PageSize = min(limit, auditPageSize)
 		var responder *cmdutil.Node
@@ -97,7 +100,8 @@ func listAuditRecords(ctx context.Context, env *cmdutil.Env, req *holdfastv1.Lis
 		req.PageToken, limit = page.GetNextPageToken(), limit-min(limit, uint32(len(page.GetRecords())))
 		for _, r := range page.GetRecords() {
 			if env.Format != output.JSON {
-				rows = append(rows, auditRow(r))
+				found = true
+				t.Row(auditRow(r)...)
 			} else if err := output.PrintJSON(env.Stdout, r); err != nil {
 				return err
 			}
@@ -109,12 +113,8 @@ func listAuditRecords(ctx context.Context, env *cmdutil.Env, req *holdfastv1.Lis
 	if env.Format == output.JSON {
 		return nil
 	}
-	if len(rows) == 0 && req.Category == "" {
+	if !found && req.Category == "" {
 		fmt.Fprintln(env.Stderr, "no admin records match; also try 'audit list locks' and 'audit list denials'")
-	}
-	t := output.NewTable(env.Stdout, "TIME", "PRINCIPAL", "ACTION", "RESULT", "NAMESPACE", "LOCKS", "DETAILS")
-	for _, row := range rows {
-		t.Row(row...)
 	}
 	return t.Flush()
 }

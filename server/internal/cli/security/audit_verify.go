@@ -3,7 +3,6 @@ package security
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"strconv"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 )
 
@@ -63,7 +63,7 @@ func loadAuditTrust(keyFiles, checkpointFiles []string) (trust audit.Trust, err 
 	}
 	for _, path := range checkpointFiles {
 		var checkpoints []audit.Checkpoint
-		data, err := os.ReadFile(path)
+		data, err := textfile.Read(path)
 		if err == nil {
 			checkpoints, err = audit.ParseCheckpoints(data)
 		}

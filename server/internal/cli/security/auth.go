@@ -103,6 +103,9 @@ omitted. The actions monitor, operate, audit and admin apply to the cluster.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request.Action, request.Name = args[0], strings.Join(args[1:], "")
+			if err := cmp.Or(cmdutil.CheckSubjects("--as", request.GetPrincipal()), cmdutil.CheckSubjects("--as-group", request.GetGroups()...)); err != nil {
+				return err
+			}
 			if !cmdutil.IsPrincipal(request.GetPrincipal()) && (cmd.Flags().Changed("as") || len(request.GetGroups()) > 0) {
 				return exit.Usagef("for example --as token:billing", "--as must name a principal")
 			}

@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyfile"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 )
 
 func newPolicyCommand(env *cmdutil.Env) *cobra.Command {
@@ -131,6 +133,9 @@ func newPolicyCheckCommand(env *cmdutil.Env) *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			p, err := file.read(env.Stdin)
 			if err != nil {
+				return err
+			}
+			if err := refuseSlips(env, slips.Find(policyproto.FromProto(p))); err != nil {
 				return err
 			}
 			return env.PrintResult(p, "valid: %s, %s, %s, %s", output.Pluralize(len(p.GetRoles()), "role"),

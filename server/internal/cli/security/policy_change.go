@@ -64,6 +64,9 @@ func applyPolicy(ctx context.Context, env *cmdutil.Env, current *holdfastv1.GetP
 	if err != nil {
 		return err
 	}
+	if err := refuseAddedSlips(env, current, request); err != nil {
+		return err
+	}
 	difference, err := policyfile.Diff(current.GetPolicy(), request.GetPolicy())
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"fmt"
 	"io"
 	"os"
 
@@ -8,8 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyfile"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 )
 
 // policyFile holds the flags that select a policy file.
@@ -24,7 +29,7 @@ func (f *policyFile) addFlags(cmd *cobra.Command) {
 	_ = cmd.MarkFlagRequired("file") // fails only for an unknown flag
 }
 
-// read parses the file and validates it as the server would.
+// read parses and validates the file. Its slips are left to the caller, who may know the current policy.
 func (f *policyFile) read(stdin io.Reader) (*holdfastv1.Policy, error) {
 	name, input := "stdin", stdin
 	if f.path != "-" {
@@ -43,4 +48,24 @@ func (f *policyFile) read(stdin io.Reader) (*holdfastv1.Policy, error) {
 		return nil, exit.Usagef("to remove all roles, quotas and rules, pass --allow-empty", "%s: the policy is empty", name)
 	}
 	return p, nil
+}
+
+// refuseSlips returns an error if there are any slips. It prints all but the last, which is the error.
+func refuseSlips(env *cmdutil.Env, found []slips.Slip) error {
+	if len(found) == 0 {
+		return nil
+	}
+	last := len(found) - 1
+	if env.Format == output.Text {
+		for _, slip := range found[:last] {
+			fmt.Fprintln(env.Stderr, "error:", slip)
+		}
+	}
+	return exit.Usagef("", "%v", found[last])
+}
+
+// refuseAddedSlips refuses what the server would, so that a dry run does too.
+func refuseAddedSlips(env *cmdutil.Env, current *holdfastv1.GetPolicyResponse, request *holdfastv1.SetPolicyRequest) error {
+	return refuseSlips(env, slips.Added(policyproto.FromProto(request.GetPolicy()),
+		policyproto.FromProto(current.GetPolicy()), policyproto.FromProto(current.GetPrevious()), request.GetRollback()))
 }

@@ -3,12 +3,12 @@ package security
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 )
@@ -97,7 +97,7 @@ func parseLimit(text string, bits int) (uint64, error) {
 	if text == "none" {
 		return 0, nil
 	}
-	n, err := strconv.ParseUint(text, 10, bits)
+	n, err := parse.Uint(text, bits)
 	if err != nil || n == 0 {
 		return 0, fmt.Errorf("must be none, or a number from 1 to %d", ^uint64(0)>>(64-bits))
 	}

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
@@ -150,5 +151,6 @@ func (d *Doctor) collect(ctx context.Context) Facts {
 	wg.Wait()
 	facts.Now = time.Now()
 	facts.Tokens, facts.Quotas = d.tokens(facts.Now), d.quotas()
+	d.config.Node.View(func(t *locktable.Table) { facts.Policy = t.AdmissionState().Policy.Document() })
 	return facts
 }

@@ -2,7 +2,7 @@
 // [Facts] on demand, and [Examine] derives the findings from them without I/O.
 //
 //	doctor.go                the list of checks
-//	cluster.go, nodes.go, peers.go, backups.go, limits.go, load.go, sharding.go
+//	cluster.go, nodes.go, peers.go, backups.go, limits.go, load.go, policy.go, sharding.go
 //	                         the checks
 //	collect.go, local.go     collecting the facts of the cluster and of one member
 //	usage.go, trend.go       sampling the usage of resources, its metrics, and forecasts
@@ -19,6 +19,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // Severity says how urgent a finding is.
@@ -73,6 +74,7 @@ var checks = []struct {
 	{"forecasts", (*exam).forecasts},
 	{"security", (*exam).security},
 	{"tokens", (*exam).tokens},
+	{"policy", (*exam).policy},
 	{"encryption", (*exam).encryption},
 	{"restart", (*exam).restart},
 	{"rollback", (*exam).rollback},
@@ -102,11 +104,12 @@ type Facts struct {
 	Directory      *v1.GetDirectoryResponse
 	DirectoryError error
 
-	// Authenticates, Tokens and Quotas come from the responding node. Tokens is sorted by expiry.
+	// Authenticates, Tokens, Quotas and Policy come from the responding node. Tokens is sorted by expiry.
 	Authenticates bool
 	Tokens        []Token
 	Quotas        []Quota
-	// WithNames allows findings to name API tokens and tenants.
+	Policy        policy.Document
+	// WithNames allows findings to name API tokens and tenants, and to quote the policy.
 	WithNames bool
 
 	// Now is compared with the expiry of certificates and tokens.

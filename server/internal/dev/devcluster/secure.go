@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
@@ -61,7 +62,7 @@ func openCA(dir string) (*pki.CA, error) {
 }
 
 func readToken(path string) (string, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	return strings.TrimSpace(string(data)), err
 }
 

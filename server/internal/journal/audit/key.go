@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 // Names of the files that EnsureKey writes.
@@ -56,7 +56,7 @@ func ReadPublicKeys(path string) ([]ed25519.PublicKey, error) {
 }
 
 func readKeys[K any](path, kind string, parse func([]byte) (any, error)) ([]K, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

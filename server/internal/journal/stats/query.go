@@ -64,6 +64,7 @@ func (r *Recorder) Report(now time.Time, request Query, view func(func(*locktabl
 	out.MostContended, out.MostContendedExact = q.mostContended()
 	out.LongestHolders, out.LongestHoldersExact = q.longestHolders(total.Activity)
 	if q.precedesArrival(q.start) {
+		out.Arrival = q.arrival
 		out.ChildrenExact, out.MostContendedExact, out.LongestHoldersExact = false, false, false
 	}
 	out.WorstBlockers = q.worstBlockers()

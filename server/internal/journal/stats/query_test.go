@@ -214,6 +214,7 @@ func TestNothingIsExactAcrossAMove(t *testing.T) {
 		return []any{r.Total.Accuracy, r.Series[0].Accuracy, r.Series[len(r.Series)-1].Accuracy, r.ChildrenExact, r.MostContendedExact, r.LongestHoldersExact}
 	}
 	expect(t, "across the move", marks(n.report("")), []any{LowerBound, Untracked, Exact, false, false, false})
+	expect(t, "arrival", []time.Time{n.report("").Arrival, n.report("", window(30*second)).Arrival}, []time.Time{epoch.Add(time.Minute), {}})
 	expect(t, "unused name", n.report("unused").Total.Accuracy, Untracked)
 	expect(t, "after the move", marks(n.report("", window(30*second))), []any{Exact, Exact, Exact, true, true, true})
 }

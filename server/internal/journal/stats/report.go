@@ -5,6 +5,7 @@ import "time"
 // Report is the result of a query. GetStatsResponse in stats.proto documents its fields.
 type Report struct {
 	Start, End            time.Time
+	Arrival               time.Time // zero unless it is in the period
 	Truncated, Restricted bool
 	Total                 Scope
 

@@ -4,6 +4,7 @@ package policyfile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,15 +20,21 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/input/yamldoc"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/jsoncodec"
 )
 
-// Parse reads a policy and validates it as the server would. An error may have a Hint method.
+// Parse reads a policy and validates it, but does not look for slips, which the current policy may excuse. An
+// error may have a Hint method.
 func Parse(input io.Reader) (*holdfastv1.Policy, error) {
 	data, err := policyJSON(input)
 	if err != nil {
+		if _, ok := errors.AsType[*yamldoc.Error](err); ok {
+			return nil, err
+		}
 		return nil, errors.New(strings.Join(strings.Fields(err.Error()), " ")) // YAML errors span several lines
 	}
 	p := &holdfastv1.Policy{}
@@ -58,20 +65,16 @@ func snakeCaseFields(hint string) string {
 
 // policyJSON converts a policy from YAML to JSON.
 func policyJSON(input io.Reader) ([]byte, error) {
-	decoder := yaml.NewDecoder(input)
-	var document yaml.Node
-	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-		return []byte("{}"), nil
-	} else if err != nil {
+	document, err := yamldoc.Parse(input)
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {
-		return nil, errors.New("must contain a single YAML document")
-	}
-	if document.Content[0].Kind != yaml.MappingNode {
+	case document == nil:
+		return []byte("{}"), nil
+	case document.Kind != yaml.MappingNode:
 		return nil, errors.New("must be a mapping with the keys roles, quotas, audit and locks")
 	}
-	if err := checkPolicyYAML(document.Content[0], ""); err != nil {
+	if err := checkPolicyYAML(document, ""); err != nil {
 		return nil, err
 	}
 	var fields map[string]any
@@ -92,13 +95,12 @@ func checkPolicyYAML(node *yaml.Node, path string) error {
 			return err
 		}
 	}
+	if isZero(node) && quotaLimitPath.MatchString(path) {
+		return fmt.Errorf("line %d: %s must be at least 1; omit it for no limit, or remove the role to deny access", node.Line, path)
+	}
 	switch node.ShortTag() {
 	case "!!null":
 		return fmt.Errorf("line %d: %s has no value", node.Line, path)
-	case "!!int":
-		if node.Value == "0" && strings.Contains(path, "quotas[") && !strings.HasSuffix(path, ".burst") {
-			return fmt.Errorf("line %d: %s must be at least 1; omit it for no limit, or remove the role to deny access", node.Line, path)
-		}
 	case "!!timestamp":
 		return fmt.Errorf("line %d: %s looks like a date and must be quoted", node.Line, path)
 	}
@@ -114,12 +116,22 @@ func checkPolicyYAML(node *yaml.Node, path string) error {
 	return nil
 }
 
-var lockDurationPath = regexp.MustCompile(`(?i)\.((min|max)_?(ttl|hold)|lock_?delay)$`)
+var (
+	quotaLimitPath   = regexp.MustCompile(`quotas\[\d+]\.(max\w+|rate)$`)
+	lockCountPath    = regexp.MustCompile(`(?i)\.(max_?waiters|permits|rank)$`)
+	lockDurationPath = regexp.MustCompile(`(?i)\.((min|max)_?(ttl|hold)|lock_?delay)$`)
+)
+
+// isZero reports whether a numeric field would read a node as 0, which it also does for 0.0 and "0".
+func isZero(node *yaml.Node) bool {
+	x, err := parse.Float(cmp.Or(node.Alias, node).Value)
+	return err == nil && x == 0
+}
 
 // normalizeLockSetting rewrites a duration such as 1h30m in seconds, as JSON requires. It rejects 0, which
 // would inherit the value of a shorter prefix instead of overriding it.
 func normalizeLockSetting(node *yaml.Node, path string) error {
-	zero := node.ShortTag() == "!!int" && node.Value == "0"
+	zero := isZero(node) && lockCountPath.MatchString(path)
 	if isKey := strings.HasSuffix(path, "."+node.Value); !isKey && lockDurationPath.MatchString(path) {
 		d, err := str2duration.ParseDuration(node.Value)
 		if err != nil {

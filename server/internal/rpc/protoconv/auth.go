@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -26,9 +27,8 @@ const (
 )
 
 var (
-	tokenTTLRange    = DurationRange{time.Second, 3650 * day, apierror.InvalidArgument}
-	tokenNamePattern = regexp.MustCompile(`^[A-Za-z0-9._@-]{1,128}$`)
-	tokenIDPattern   = regexp.MustCompile(`^[0-9a-f]{16}$`)
+	tokenTTLRange  = DurationRange{time.Second, 3650 * day, apierror.InvalidArgument}
+	tokenIDPattern = regexp.MustCompile(`^[0-9a-f]{16}$`)
 )
 
 // Sender is the identity that commands carry into the log.
@@ -41,18 +41,27 @@ func (s Sender) caller() locktable.Caller {
 	return locktable.Caller{Principal: s.Principal, Groups: s.Groups}
 }
 
-func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (locktable.Command, *v1.Error) {
-	if req.GetPolicy() == nil {
-		return nil, apierror.Invalid("policy", "missing", "send an empty policy to remove all roles")
+// ParsePolicy validates the policy of a request as the lock table will.
+func ParsePolicy(p *v1.Policy) (policy.Document, *v1.Error) {
+	if p == nil {
+		return policy.Document{}, apierror.Invalid("policy", "missing", "send an empty policy to remove all roles")
 	}
-	document := policyproto.FromProto(req.GetPolicy())
+	document := policyproto.FromProto(p)
 	_, err := policy.Compile(document)
 	if invalid, ok := errors.AsType[*policy.Error](err); ok {
 		field := invalid.Field
 		if field != "policy" {
 			field = "policy." + field
 		}
-		return nil, apierror.Invalid(field, invalid.Problem, invalid.Limit)
+		return document, apierror.Invalid(field, invalid.Problem, invalid.Limit)
+	}
+	return document, apierror.FromError(err)
+}
+
+func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (locktable.Command, *v1.Error) {
+	document, err := ParsePolicy(req.GetPolicy())
+	if err != nil {
+		return nil, err
 	}
 	return &locktable.SetPolicy{
 		Principal:        sender.Principal,
@@ -61,7 +70,7 @@ func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (locktable.Comman
 		CheckRevision:    req.ExpectedRevision != nil,
 		ExpectedRevision: req.GetExpectedRevision(),
 		Rollback:         req.GetRollback(),
-	}, apierror.FromError(err)
+	}, nil
 }
 
 // ParseTokenTTL returns the lifetime of a new API token in milliseconds.
@@ -73,8 +82,8 @@ func ParseTokenTTL(req *v1.CreateTokenRequest) (locktable.Millis, *v1.Error) {
 }
 
 func createTokenCommand(req *peerv1.CreateToken, sender Sender) (locktable.Command, *v1.Error) {
-	if !tokenNamePattern.MatchString(req.GetName()) {
-		return nil, apierror.Invalid("name", "not a token name", "1 to 128 letters, digits, '.', '_', '-' or '@'")
+	if !slips.IsTokenName(req.GetName()) {
+		return nil, apierror.Invalid("name", "not a token name", slips.TokenNameRule)
 	}
 	if len(req.GetHash()) != sha256.Size {
 		return nil, apierror.Invalid("hash", fmt.Sprintf("%d bytes", len(req.GetHash())), "exactly 32 bytes")

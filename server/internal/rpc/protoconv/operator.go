@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -43,6 +44,9 @@ func freezeCommand(req *v1.FreezeRequest, sender Sender) (locktable.Command, *v1
 	if strings.HasSuffix(req.GetPrefix(), "*") { // a valid name, but almost certainly meant as a pattern
 		return nil, apierror.Invalid("prefix", fmt.Sprintf("%q ends with *", apierror.Truncate(req.GetPrefix())),
 			"use a lock name, which matches itself and all names below it")
+	}
+	if err := slips.Prefix(req.GetPrefix()); err != nil && CheckPrefix(req.GetPrefix()) == nil {
+		return nil, apierror.Invalid("prefix", fmt.Sprintf("%q %v", apierror.Truncate(req.GetPrefix()), err), "")
 	}
 	namespace, err := ParseNamespace(req.GetNamespace())
 	command := &locktable.Freeze{

@@ -5,10 +5,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
 
@@ -18,7 +18,7 @@ type contents struct{ cert, key, ca, readError string }
 func (c Config) read() contents {
 	var files contents
 	read := func(path string) string {
-		data, err := os.ReadFile(path)
+		data, err := textfile.Read(path)
 		if err != nil && files.readError == "" {
 			files.readError = err.Error()
 		}

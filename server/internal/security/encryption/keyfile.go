@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 // CreateKeyFile writes a new key to a file that only its owner can read, and returns the key's ID. The
@@ -49,7 +50,7 @@ func prependEntry(path, entry string) error {
 	if err != nil {
 		return err
 	}
-	old, err := os.ReadFile(path)
+	old, err := textfile.Read(path)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -13,6 +14,9 @@ import (
 
 	"github.com/tink-crypto/tink-go/v2/aead/subtle"
 	"github.com/tink-crypto/tink-go/v2/tink"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 // wrappingKey encrypts a keyset. It is also known as a key encryption key.
@@ -57,9 +61,9 @@ func (s KeySource) Validate() error {
 	case strings.Contains(s.Location, secretPrefix):
 		return errors.New("expected the path of a key file, not the key itself")
 	case isURI(s.Location) && !kmsPattern.MatchString(s.Location), strings.HasPrefix(s.Location, "arn:"):
-		return errInvalidURI
+		return cmp.Or(parse.Text(s.Location), errInvalidURI)
 	}
-	return nil
+	return parse.Path(s.Path())
 }
 
 // IDs reads the source and returns the IDs of its keys, in order. It does not contact a KMS.
@@ -121,6 +125,9 @@ func readKeyFile(path string) (string, error) {
 	content, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes+1))
 	if len(content) > maxKeyFileBytes {
 		return "", fmt.Errorf("%s is larger than %d bytes", path, maxKeyFileBytes)
+	}
+	if err == nil {
+		content, err = textfile.Decode(content)
 	}
 	return string(content), err
 }

@@ -3,7 +3,6 @@ package pki
 import (
 	"bytes"
 	"crypto"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 // File names. A CA directory has the first two. A certificate directory has the last three, like a
@@ -33,7 +33,7 @@ const (
 
 // LoadCA reads the CA in dir.
 func LoadCA(dir string) (*CA, error) {
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile))
+	pair, err := textfile.KeyPair(filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile))
 	if err != nil {
 		return nil, fmt.Errorf("load the CA in %s: %w", dir, err)
 	}
@@ -87,7 +87,7 @@ func (c *Certificate) Save(dir string) error {
 
 // ReadCertificates calls ParseCertificates on the contents of a file.
 func ReadCertificates(path string) ([]*x509.Certificate, error) {
-	data, err := os.ReadFile(path)
+	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 // it. Without these checks, a client could submit a copied or self-signed node certificate for renewal.
 func ReadIssued(dir, caFile string) (*x509.Certificate, error) {
 	path := filepath.Join(dir, CertFile)
-	pair, err := tls.LoadX509KeyPair(path, filepath.Join(dir, KeyFile))
+	pair, err := textfile.KeyPair(path, filepath.Join(dir, KeyFile))
 	if err != nil {
 		return nil, fmt.Errorf("load the certificate in %s: %w", dir, err)
 	}

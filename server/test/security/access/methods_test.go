@@ -94,6 +94,7 @@ var methodCases = map[string]methodCase{
 	"AuthService/CheckAccess": {allowed: "admin", request: `{"action":"lock","principal":"token:other"}`},
 	"AuthService/GetPolicy":   {allowed: "audit"},
 	"AuthService/SetPolicy":   {allowed: "admin", request: `{"policy":{}}`, harmless: `{"policy":$policy}`},
+	"AuthService/CheckPolicy": {allowed: "admin", request: `{"policy":{}}`},
 	"AuthService/CreateToken": {allowed: "admin", request: `{"name":"new"}`},
 	"AuthService/ListTokens":  {allowed: "audit"},
 	"AuthService/RevokeToken": {allowed: "admin", request: `{"id":"$token"}`},

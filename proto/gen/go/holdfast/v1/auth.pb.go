@@ -1199,6 +1199,98 @@ func (x *SetPolicyResponse) GetRevision() uint64 {
 	return 0
 }
 
+// CheckPolicyRequest contains the policy that a SetPolicyRequest would have.
+type CheckPolicyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new policy. Required.
+	Policy *Policy `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	// As in SetPolicyRequest.
+	Rollback      bool `protobuf:"varint,2,opt,name=rollback,proto3" json:"rollback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckPolicyRequest) Reset() {
+	*x = CheckPolicyRequest{}
+	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckPolicyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckPolicyRequest) ProtoMessage() {}
+
+func (x *CheckPolicyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckPolicyRequest.ProtoReflect.Descriptor instead.
+func (*CheckPolicyRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *CheckPolicyRequest) GetPolicy() *Policy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *CheckPolicyRequest) GetRollback() bool {
+	if x != nil {
+		return x.Rollback
+	}
+	return false
+}
+
+// CheckPolicyResponse confirms that the policy is valid.
+type CheckPolicyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckPolicyResponse) Reset() {
+	*x = CheckPolicyResponse{}
+	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckPolicyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckPolicyResponse) ProtoMessage() {}
+
+func (x *CheckPolicyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckPolicyResponse.ProtoReflect.Descriptor instead.
+func (*CheckPolicyResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{18}
+}
+
 // ApiToken describes an API token.
 type ApiToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1219,7 +1311,7 @@ type ApiToken struct {
 
 func (x *ApiToken) Reset() {
 	*x = ApiToken{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1323,7 @@ func (x *ApiToken) String() string {
 func (*ApiToken) ProtoMessage() {}
 
 func (x *ApiToken) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[17]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1336,7 @@ func (x *ApiToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApiToken.ProtoReflect.Descriptor instead.
 func (*ApiToken) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ApiToken) GetId() string {
@@ -1295,7 +1387,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +1399,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[18]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +1412,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateTokenRequest) GetName() string {
@@ -1351,7 +1443,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1455,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[19]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1468,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CreateTokenResponse) GetToken() *ApiToken {
@@ -1406,7 +1498,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[20]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1510,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[20]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1523,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListTokensRequest) GetPageSize() uint32 {
@@ -1461,7 +1553,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[21]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1565,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[21]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1578,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListTokensResponse) GetTokens() []*ApiToken {
@@ -1514,7 +1606,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[22]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1618,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[22]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1631,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RevokeTokenRequest) GetId() string {
@@ -1558,7 +1650,7 @@ type RevokeTokenResponse struct {
 
 func (x *RevokeTokenResponse) Reset() {
 	*x = RevokeTokenResponse{}
-	mi := &file_holdfast_v1_auth_proto_msgTypes[23]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1570,7 +1662,7 @@ func (x *RevokeTokenResponse) String() string {
 func (*RevokeTokenResponse) ProtoMessage() {}
 
 func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_v1_auth_proto_msgTypes[23]
+	mi := &file_holdfast_v1_auth_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1583,7 +1675,7 @@ func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
 func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_v1_auth_proto_rawDescGZIP(), []int{25}
 }
 
 var File_holdfast_v1_auth_proto protoreflect.FileDescriptor
@@ -1677,7 +1769,11 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"\brollback\x18\x03 \x01(\bR\brollbackB\x14\n" +
 	"\x12_expected_revision\"/\n" +
 	"\x11SetPolicyResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xc7\x01\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"]\n" +
+	"\x12CheckPolicyRequest\x12+\n" +
+	"\x06policy\x18\x01 \x01(\v2\x13.holdfast.v1.PolicyR\x06policy\x12\x1a\n" +
+	"\brollback\x18\x02 \x01(\bR\brollback\"\x15\n" +
+	"\x13CheckPolicyResponse\"\xc7\x01\n" +
 	"\bApiToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12;\n" +
@@ -1702,13 +1798,14 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"$\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse2\x8e\x05\n" +
+	"\x13RevokeTokenResponse2\xe0\x05\n" +
 	"\vAuthService\x12_\n" +
 	"\x10GetSignInOptions\x12$.holdfast.v1.GetSignInOptionsRequest\x1a%.holdfast.v1.GetSignInOptionsResponse\x12A\n" +
 	"\x06WhoAmI\x12\x1a.holdfast.v1.WhoAmIRequest\x1a\x1b.holdfast.v1.WhoAmIResponse\x12P\n" +
 	"\vCheckAccess\x12\x1f.holdfast.v1.CheckAccessRequest\x1a .holdfast.v1.CheckAccessResponse\x12J\n" +
 	"\tGetPolicy\x12\x1d.holdfast.v1.GetPolicyRequest\x1a\x1e.holdfast.v1.GetPolicyResponse\x12J\n" +
 	"\tSetPolicy\x12\x1d.holdfast.v1.SetPolicyRequest\x1a\x1e.holdfast.v1.SetPolicyResponse\x12P\n" +
+	"\vCheckPolicy\x12\x1f.holdfast.v1.CheckPolicyRequest\x1a .holdfast.v1.CheckPolicyResponse\x12P\n" +
 	"\vCreateToken\x12\x1f.holdfast.v1.CreateTokenRequest\x1a .holdfast.v1.CreateTokenResponse\x12M\n" +
 	"\n" +
 	"ListTokens\x12\x1e.holdfast.v1.ListTokensRequest\x1a\x1f.holdfast.v1.ListTokensResponse\x12P\n" +
@@ -1726,7 +1823,7 @@ func file_holdfast_v1_auth_proto_rawDescGZIP() []byte {
 	return file_holdfast_v1_auth_proto_rawDescData
 }
 
-var file_holdfast_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_holdfast_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_holdfast_v1_auth_proto_goTypes = []any{
 	(*Policy)(nil),                   // 0: holdfast.v1.Policy
 	(*Role)(nil),                     // 1: holdfast.v1.Role
@@ -1745,15 +1842,17 @@ var file_holdfast_v1_auth_proto_goTypes = []any{
 	(*GetPolicyResponse)(nil),        // 14: holdfast.v1.GetPolicyResponse
 	(*SetPolicyRequest)(nil),         // 15: holdfast.v1.SetPolicyRequest
 	(*SetPolicyResponse)(nil),        // 16: holdfast.v1.SetPolicyResponse
-	(*ApiToken)(nil),                 // 17: holdfast.v1.ApiToken
-	(*CreateTokenRequest)(nil),       // 18: holdfast.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),      // 19: holdfast.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),        // 20: holdfast.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),       // 21: holdfast.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),       // 22: holdfast.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil),      // 23: holdfast.v1.RevokeTokenResponse
-	(*durationpb.Duration)(nil),      // 24: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 25: google.protobuf.Timestamp
+	(*CheckPolicyRequest)(nil),       // 17: holdfast.v1.CheckPolicyRequest
+	(*CheckPolicyResponse)(nil),      // 18: holdfast.v1.CheckPolicyResponse
+	(*ApiToken)(nil),                 // 19: holdfast.v1.ApiToken
+	(*CreateTokenRequest)(nil),       // 20: holdfast.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),      // 21: holdfast.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),        // 22: holdfast.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),       // 23: holdfast.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),       // 24: holdfast.v1.RevokeTokenRequest
+	(*RevokeTokenResponse)(nil),      // 25: holdfast.v1.RevokeTokenResponse
+	(*durationpb.Duration)(nil),      // 26: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 27: google.protobuf.Timestamp
 }
 var file_holdfast_v1_auth_proto_depIdxs = []int32{
 	1,  // 0: holdfast.v1.Policy.roles:type_name -> holdfast.v1.Role
@@ -1761,43 +1860,46 @@ var file_holdfast_v1_auth_proto_depIdxs = []int32{
 	5,  // 2: holdfast.v1.Policy.audit:type_name -> holdfast.v1.AuditRule
 	4,  // 3: holdfast.v1.Policy.locks:type_name -> holdfast.v1.LockPolicy
 	2,  // 4: holdfast.v1.Role.rules:type_name -> holdfast.v1.Rule
-	24, // 5: holdfast.v1.LockPolicy.min_ttl:type_name -> google.protobuf.Duration
-	24, // 6: holdfast.v1.LockPolicy.max_ttl:type_name -> google.protobuf.Duration
-	24, // 7: holdfast.v1.LockPolicy.min_hold:type_name -> google.protobuf.Duration
-	24, // 8: holdfast.v1.LockPolicy.max_hold:type_name -> google.protobuf.Duration
-	24, // 9: holdfast.v1.LockPolicy.lock_delay:type_name -> google.protobuf.Duration
+	26, // 5: holdfast.v1.LockPolicy.min_ttl:type_name -> google.protobuf.Duration
+	26, // 6: holdfast.v1.LockPolicy.max_ttl:type_name -> google.protobuf.Duration
+	26, // 7: holdfast.v1.LockPolicy.min_hold:type_name -> google.protobuf.Duration
+	26, // 8: holdfast.v1.LockPolicy.max_hold:type_name -> google.protobuf.Duration
+	26, // 9: holdfast.v1.LockPolicy.lock_delay:type_name -> google.protobuf.Duration
 	8,  // 10: holdfast.v1.GetSignInOptionsResponse.oidc:type_name -> holdfast.v1.OidcSignIn
-	25, // 11: holdfast.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
+	27, // 11: holdfast.v1.WhoAmIResponse.expire_time:type_name -> google.protobuf.Timestamp
 	1,  // 12: holdfast.v1.WhoAmIResponse.roles:type_name -> holdfast.v1.Role
 	0,  // 13: holdfast.v1.GetPolicyResponse.policy:type_name -> holdfast.v1.Policy
 	0,  // 14: holdfast.v1.GetPolicyResponse.previous:type_name -> holdfast.v1.Policy
 	0,  // 15: holdfast.v1.SetPolicyRequest.policy:type_name -> holdfast.v1.Policy
-	25, // 16: holdfast.v1.ApiToken.create_time:type_name -> google.protobuf.Timestamp
-	25, // 17: holdfast.v1.ApiToken.expire_time:type_name -> google.protobuf.Timestamp
-	24, // 18: holdfast.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	17, // 19: holdfast.v1.CreateTokenResponse.token:type_name -> holdfast.v1.ApiToken
-	17, // 20: holdfast.v1.ListTokensResponse.tokens:type_name -> holdfast.v1.ApiToken
-	6,  // 21: holdfast.v1.AuthService.GetSignInOptions:input_type -> holdfast.v1.GetSignInOptionsRequest
-	9,  // 22: holdfast.v1.AuthService.WhoAmI:input_type -> holdfast.v1.WhoAmIRequest
-	11, // 23: holdfast.v1.AuthService.CheckAccess:input_type -> holdfast.v1.CheckAccessRequest
-	13, // 24: holdfast.v1.AuthService.GetPolicy:input_type -> holdfast.v1.GetPolicyRequest
-	15, // 25: holdfast.v1.AuthService.SetPolicy:input_type -> holdfast.v1.SetPolicyRequest
-	18, // 26: holdfast.v1.AuthService.CreateToken:input_type -> holdfast.v1.CreateTokenRequest
-	20, // 27: holdfast.v1.AuthService.ListTokens:input_type -> holdfast.v1.ListTokensRequest
-	22, // 28: holdfast.v1.AuthService.RevokeToken:input_type -> holdfast.v1.RevokeTokenRequest
-	7,  // 29: holdfast.v1.AuthService.GetSignInOptions:output_type -> holdfast.v1.GetSignInOptionsResponse
-	10, // 30: holdfast.v1.AuthService.WhoAmI:output_type -> holdfast.v1.WhoAmIResponse
-	12, // 31: holdfast.v1.AuthService.CheckAccess:output_type -> holdfast.v1.CheckAccessResponse
-	14, // 32: holdfast.v1.AuthService.GetPolicy:output_type -> holdfast.v1.GetPolicyResponse
-	16, // 33: holdfast.v1.AuthService.SetPolicy:output_type -> holdfast.v1.SetPolicyResponse
-	19, // 34: holdfast.v1.AuthService.CreateToken:output_type -> holdfast.v1.CreateTokenResponse
-	21, // 35: holdfast.v1.AuthService.ListTokens:output_type -> holdfast.v1.ListTokensResponse
-	23, // 36: holdfast.v1.AuthService.RevokeToken:output_type -> holdfast.v1.RevokeTokenResponse
-	29, // [29:37] is the sub-list for method output_type
-	21, // [21:29] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	0,  // 16: holdfast.v1.CheckPolicyRequest.policy:type_name -> holdfast.v1.Policy
+	27, // 17: holdfast.v1.ApiToken.create_time:type_name -> google.protobuf.Timestamp
+	27, // 18: holdfast.v1.ApiToken.expire_time:type_name -> google.protobuf.Timestamp
+	26, // 19: holdfast.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	19, // 20: holdfast.v1.CreateTokenResponse.token:type_name -> holdfast.v1.ApiToken
+	19, // 21: holdfast.v1.ListTokensResponse.tokens:type_name -> holdfast.v1.ApiToken
+	6,  // 22: holdfast.v1.AuthService.GetSignInOptions:input_type -> holdfast.v1.GetSignInOptionsRequest
+	9,  // 23: holdfast.v1.AuthService.WhoAmI:input_type -> holdfast.v1.WhoAmIRequest
+	11, // 24: holdfast.v1.AuthService.CheckAccess:input_type -> holdfast.v1.CheckAccessRequest
+	13, // 25: holdfast.v1.AuthService.GetPolicy:input_type -> holdfast.v1.GetPolicyRequest
+	15, // 26: holdfast.v1.AuthService.SetPolicy:input_type -> holdfast.v1.SetPolicyRequest
+	17, // 27: holdfast.v1.AuthService.CheckPolicy:input_type -> holdfast.v1.CheckPolicyRequest
+	20, // 28: holdfast.v1.AuthService.CreateToken:input_type -> holdfast.v1.CreateTokenRequest
+	22, // 29: holdfast.v1.AuthService.ListTokens:input_type -> holdfast.v1.ListTokensRequest
+	24, // 30: holdfast.v1.AuthService.RevokeToken:input_type -> holdfast.v1.RevokeTokenRequest
+	7,  // 31: holdfast.v1.AuthService.GetSignInOptions:output_type -> holdfast.v1.GetSignInOptionsResponse
+	10, // 32: holdfast.v1.AuthService.WhoAmI:output_type -> holdfast.v1.WhoAmIResponse
+	12, // 33: holdfast.v1.AuthService.CheckAccess:output_type -> holdfast.v1.CheckAccessResponse
+	14, // 34: holdfast.v1.AuthService.GetPolicy:output_type -> holdfast.v1.GetPolicyResponse
+	16, // 35: holdfast.v1.AuthService.SetPolicy:output_type -> holdfast.v1.SetPolicyResponse
+	18, // 36: holdfast.v1.AuthService.CheckPolicy:output_type -> holdfast.v1.CheckPolicyResponse
+	21, // 37: holdfast.v1.AuthService.CreateToken:output_type -> holdfast.v1.CreateTokenResponse
+	23, // 38: holdfast.v1.AuthService.ListTokens:output_type -> holdfast.v1.ListTokensResponse
+	25, // 39: holdfast.v1.AuthService.RevokeToken:output_type -> holdfast.v1.RevokeTokenResponse
+	31, // [31:40] is the sub-list for method output_type
+	22, // [22:31] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_auth_proto_init() }
@@ -1812,7 +1914,7 @@ func file_holdfast_v1_auth_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_auth_proto_rawDesc), len(file_holdfast_v1_auth_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -216,7 +216,10 @@ type GetStatsResponse struct {
 	// longer intervals. The first and the last interval can be shorter.
 	Series []*StatsInterval `protobuf:"bytes,14,rep,name=series,proto3" json:"series,omitempty"`
 	// Identity and epoch of the cluster that produced this message.
-	Cluster       *ClusterRef `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,15,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// When the namespace came to this cluster, if that was during the period. Its earlier activity is
+	// unknown here, so no figure of the whole period is exact (HF-19.4).
+	ArrivalTime   *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=arrival_time,json=arrivalTime,proto3" json:"arrival_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -352,6 +355,13 @@ func (x *GetStatsResponse) GetSeries() []*StatsInterval {
 func (x *GetStatsResponse) GetCluster() *ClusterRef {
 	if x != nil {
 		return x.Cluster
+	}
+	return nil
+}
+
+func (x *GetStatsResponse) GetArrivalTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ArrivalTime
 	}
 	return nil
 }
@@ -1240,7 +1250,7 @@ const file_holdfast_v1_stats_proto_rawDesc = "" +
 	"\x06window\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12%\n" +
 	"\x0einclude_series\x18\x05 \x01(\bR\rincludeSeries\x12\x14\n" +
-	"\x05stale\x18\x06 \x01(\bR\x05stale\"\xf4\x05\n" +
+	"\x05stale\x18\x06 \x01(\bR\x05stale\"\xb3\x06\n" +
 	"\x10GetStatsResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x129\n" +
 	"\n" +
@@ -1260,7 +1270,8 @@ const file_holdfast_v1_stats_proto_rawDesc = "" +
 	"\x15longest_holders_exact\x18\f \x01(\bR\x13longestHoldersExact\x12?\n" +
 	"\x0eworst_blockers\x18\r \x03(\v2\x18.holdfast.v1.HolderStatsR\rworstBlockers\x122\n" +
 	"\x06series\x18\x0e \x03(\v2\x1a.holdfast.v1.StatsIntervalR\x06series\x121\n" +
-	"\acluster\x18\x0f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xdb\x01\n" +
+	"\acluster\x18\x0f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12=\n" +
+	"\farrival_time\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\varrivalTime\"\xdb\x01\n" +
 	"\tLockStats\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1394,38 +1405,39 @@ var file_holdfast_v1_stats_proto_depIdxs = []int32{
 	6,  // 7: holdfast.v1.GetStatsResponse.worst_blockers:type_name -> holdfast.v1.HolderStats
 	7,  // 8: holdfast.v1.GetStatsResponse.series:type_name -> holdfast.v1.StatsInterval
 	14, // 9: holdfast.v1.GetStatsResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	4,  // 10: holdfast.v1.LockStats.activity:type_name -> holdfast.v1.LockActivity
-	12, // 11: holdfast.v1.LockStats.waited:type_name -> google.protobuf.Duration
-	0,  // 12: holdfast.v1.LockActivity.accuracy:type_name -> holdfast.v1.StatsAccuracy
-	5,  // 13: holdfast.v1.LockActivity.wait_time:type_name -> holdfast.v1.DurationStats
-	5,  // 14: holdfast.v1.LockActivity.hold_time:type_name -> holdfast.v1.DurationStats
-	12, // 15: holdfast.v1.DurationStats.total:type_name -> google.protobuf.Duration
-	12, // 16: holdfast.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	12, // 17: holdfast.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	12, // 18: holdfast.v1.DurationStats.p99:type_name -> google.protobuf.Duration
-	12, // 19: holdfast.v1.DurationStats.max:type_name -> google.protobuf.Duration
-	12, // 20: holdfast.v1.HolderStats.held:type_name -> google.protobuf.Duration
-	12, // 21: holdfast.v1.HolderStats.blocked_time:type_name -> google.protobuf.Duration
-	13, // 22: holdfast.v1.StatsInterval.start_time:type_name -> google.protobuf.Timestamp
-	13, // 23: holdfast.v1.StatsInterval.end_time:type_name -> google.protobuf.Timestamp
-	4,  // 24: holdfast.v1.StatsInterval.activity:type_name -> holdfast.v1.LockActivity
-	10, // 25: holdfast.v1.ListInversionsResponse.inversions:type_name -> holdfast.v1.Inversion
-	11, // 26: holdfast.v1.ListInversionsResponse.violations:type_name -> holdfast.v1.LockDependency
-	14, // 27: holdfast.v1.ListInversionsResponse.cluster:type_name -> holdfast.v1.ClusterRef
-	11, // 28: holdfast.v1.Inversion.steps:type_name -> holdfast.v1.LockDependency
-	15, // 29: holdfast.v1.LockDependency.held:type_name -> holdfast.v1.Claim
-	15, // 30: holdfast.v1.LockDependency.requested:type_name -> holdfast.v1.Claim
-	13, // 31: holdfast.v1.LockDependency.first_time:type_name -> google.protobuf.Timestamp
-	13, // 32: holdfast.v1.LockDependency.last_time:type_name -> google.protobuf.Timestamp
-	1,  // 33: holdfast.v1.StatsService.GetStats:input_type -> holdfast.v1.GetStatsRequest
-	8,  // 34: holdfast.v1.StatsService.ListInversions:input_type -> holdfast.v1.ListInversionsRequest
-	2,  // 35: holdfast.v1.StatsService.GetStats:output_type -> holdfast.v1.GetStatsResponse
-	9,  // 36: holdfast.v1.StatsService.ListInversions:output_type -> holdfast.v1.ListInversionsResponse
-	35, // [35:37] is the sub-list for method output_type
-	33, // [33:35] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	13, // 10: holdfast.v1.GetStatsResponse.arrival_time:type_name -> google.protobuf.Timestamp
+	4,  // 11: holdfast.v1.LockStats.activity:type_name -> holdfast.v1.LockActivity
+	12, // 12: holdfast.v1.LockStats.waited:type_name -> google.protobuf.Duration
+	0,  // 13: holdfast.v1.LockActivity.accuracy:type_name -> holdfast.v1.StatsAccuracy
+	5,  // 14: holdfast.v1.LockActivity.wait_time:type_name -> holdfast.v1.DurationStats
+	5,  // 15: holdfast.v1.LockActivity.hold_time:type_name -> holdfast.v1.DurationStats
+	12, // 16: holdfast.v1.DurationStats.total:type_name -> google.protobuf.Duration
+	12, // 17: holdfast.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	12, // 18: holdfast.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	12, // 19: holdfast.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	12, // 20: holdfast.v1.DurationStats.max:type_name -> google.protobuf.Duration
+	12, // 21: holdfast.v1.HolderStats.held:type_name -> google.protobuf.Duration
+	12, // 22: holdfast.v1.HolderStats.blocked_time:type_name -> google.protobuf.Duration
+	13, // 23: holdfast.v1.StatsInterval.start_time:type_name -> google.protobuf.Timestamp
+	13, // 24: holdfast.v1.StatsInterval.end_time:type_name -> google.protobuf.Timestamp
+	4,  // 25: holdfast.v1.StatsInterval.activity:type_name -> holdfast.v1.LockActivity
+	10, // 26: holdfast.v1.ListInversionsResponse.inversions:type_name -> holdfast.v1.Inversion
+	11, // 27: holdfast.v1.ListInversionsResponse.violations:type_name -> holdfast.v1.LockDependency
+	14, // 28: holdfast.v1.ListInversionsResponse.cluster:type_name -> holdfast.v1.ClusterRef
+	11, // 29: holdfast.v1.Inversion.steps:type_name -> holdfast.v1.LockDependency
+	15, // 30: holdfast.v1.LockDependency.held:type_name -> holdfast.v1.Claim
+	15, // 31: holdfast.v1.LockDependency.requested:type_name -> holdfast.v1.Claim
+	13, // 32: holdfast.v1.LockDependency.first_time:type_name -> google.protobuf.Timestamp
+	13, // 33: holdfast.v1.LockDependency.last_time:type_name -> google.protobuf.Timestamp
+	1,  // 34: holdfast.v1.StatsService.GetStats:input_type -> holdfast.v1.GetStatsRequest
+	8,  // 35: holdfast.v1.StatsService.ListInversions:input_type -> holdfast.v1.ListInversionsRequest
+	2,  // 36: holdfast.v1.StatsService.GetStats:output_type -> holdfast.v1.GetStatsResponse
+	9,  // 37: holdfast.v1.StatsService.ListInversions:output_type -> holdfast.v1.ListInversionsResponse
+	36, // [36:38] is the sub-list for method output_type
+	34, // [34:36] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_stats_proto_init() }

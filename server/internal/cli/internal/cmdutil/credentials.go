@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 const envTokenCommand = "HOLDFAST_AUTH_TOKEN_COMMAND"
@@ -74,9 +75,13 @@ func (f *authFlags) load(endpoints []string, stderr io.Writer) (credentials.Toke
 	f.origin = origin
 	switch origin {
 	case credentials.EnvToken:
-		f.source, err = credentials.Static(value)
+		if value, err = parse.Secret(value); err == nil {
+			f.source, err = credentials.Static(value)
+		}
 	case credentials.EnvTokenFile, "--auth-token-file":
-		f.source, err = credentials.File(value)
+		if err = parse.Path(value); err == nil {
+			f.source, err = credentials.File(value)
+		}
 	default:
 		f.runner, f.source = newTokenRunner(value, stderr)
 	}

@@ -9,28 +9,43 @@ import (
 // PageSize is the largest page the server allows (HF-12).
 const PageSize = 1000
 
-// FetchLocks returns all pages as one. A limit of 0 means none.
-func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int) (*holdfastv1.ListLocksResponse, error) {
-	all := &holdfastv1.ListLocksResponse{}
-	for {
+// EachLockPage passes the locks to visit, one page at a time. It returns the last response without its locks. A
+// limit of 0 means none.
+func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int, visit func([]*holdfastv1.Lock) error) (*holdfastv1.ListLocksResponse, error) {
+	for count := 0; ; {
 		request.PageSize = PageSize
-		if remaining := limit - len(all.GetLocks()); limit > 0 && remaining < PageSize {
-			request.PageSize = uint32(remaining)
+		if limit > 0 {
+			request.PageSize = uint32(min(limit-count, PageSize))
 		}
 		page, err := Invoke(ctx, env, true,
 			func(ctx context.Context, n *Node) (*holdfastv1.ListLocksResponse, error) {
 				return n.Locks().ListLocks(ctx, request)
 			})
+		if err == nil {
+			err = visit(page.GetLocks())
+		}
 		if err != nil {
 			return nil, err
 		}
-		all.Locks = append(all.Locks, page.GetLocks()...)
-		all.Stamp, all.Cluster, all.NextPageToken = page.GetStamp(), page.GetCluster(), page.GetNextPageToken()
-		request.PageToken = page.GetNextPageToken()
-		if request.PageToken == "" || limit > 0 && len(all.GetLocks()) >= limit {
-			return all, nil
+		count, request.PageToken = count+len(page.GetLocks()), page.GetNextPageToken()
+		if request.PageToken == "" || limit > 0 && count >= limit {
+			page.Locks = nil
+			return page, nil
 		}
 	}
+}
+
+// FetchLocks returns all pages as one. A limit of 0 means none.
+func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int) (*holdfastv1.ListLocksResponse, error) {
+	var locks []*holdfastv1.Lock
+	all, err := env.EachLockPage(ctx, request, limit, func(page []*holdfastv1.Lock) error {
+		locks = append(locks, page...)
+		return nil
+	})
+	if err == nil {
+		all.Locks = locks
+	}
+	return all, err
 }
 
 // GetDirectory is the RPC that reads the directory of a sharded deployment, in the form that Invoke takes.
@@ -38,24 +53,38 @@ func GetDirectory(ctx context.Context, n *Node) (*holdfastv1.GetDirectoryRespons
 	return n.Shards().GetDirectory(ctx, &holdfastv1.GetDirectoryRequest{})
 }
 
-// FetchSessions returns all pages as one.
-func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) (*holdfastv1.ListSessionsResponse, error) {
-	all := &holdfastv1.ListSessionsResponse{}
+// EachSessionPage is like EachLockPage for sessions.
+func (env *Env) EachSessionPage(ctx context.Context, request *holdfastv1.ListSessionsRequest, visit func([]*holdfastv1.SessionInfo) error) (*holdfastv1.ListSessionsResponse, error) {
 	for {
 		page, err := Invoke(ctx, env, true,
 			func(ctx context.Context, n *Node) (*holdfastv1.ListSessionsResponse, error) {
 				return n.Sessions().ListSessions(ctx, request)
 			})
+		if err == nil {
+			err = visit(page.GetSessions())
+		}
 		if err != nil {
 			return nil, err
 		}
-		all.Sessions = append(all.Sessions, page.GetSessions()...)
-		all.Stamp, all.Cluster = page.GetStamp(), page.GetCluster()
 		request.PageToken = page.GetNextPageToken()
 		if request.PageToken == "" {
-			return all, nil
+			page.Sessions = nil
+			return page, nil
 		}
 	}
+}
+
+// FetchSessions returns all pages as one.
+func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) (*holdfastv1.ListSessionsResponse, error) {
+	var sessions []*holdfastv1.SessionInfo
+	all, err := env.EachSessionPage(ctx, request, func(page []*holdfastv1.SessionInfo) error {
+		sessions = append(sessions, page...)
+		return nil
+	})
+	if err == nil {
+		all.Sessions = sessions
+	}
+	return all, err
 }
 
 // FetchNamespaces returns all pages as one.

@@ -10,6 +10,7 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 )
 
 // OptionalDuration converts the value of a flag for which 0 means unset.
@@ -22,6 +23,16 @@ func OptionalDuration(d time.Duration) *durationpb.Duration {
 
 // IsPrincipal reports whether s has the form KIND:NAME. A bare name or a group would silently match nothing.
 func IsPrincipal(s string) bool { return strings.Contains(s, ":") && !strings.HasPrefix(s, "group:") }
+
+// CheckSubjects refuses slips in the principals or groups of a flag or argument.
+func CheckSubjects(name string, subjects ...string) error {
+	for _, subject := range subjects {
+		if err := slips.Subject(subject); err != nil {
+			return exit.Usagef("", "%s: %v", name, err)
+		}
+	}
+	return nil
+}
 
 // ParseGrant parses a grant reference on the command line.
 func ParseGrant(s string) (holdfast.GrantRef, error) {

@@ -103,11 +103,13 @@ type Listing struct {
 	Env     *Env
 	Nothing string   // printed to stderr if the result is empty, such as "no locks"
 	Header  []string // of the rows
+	Field   string   // the JSON name of the list that is passed to JSON, if any
 	Stale   bool
 
 	all       bool
 	namespace string // the one that is being listed
 	table     *output.Table
+	json      *output.JSONList
 	found     bool
 }
 
@@ -122,13 +124,17 @@ func (l *Listing) AddFlags(cmd *cobra.Command) {
 func (l *Listing) Run(ctx context.Context, list func(namespace string) (proto.Message, error)) (err error) {
 	listed := false
 	listOne := func(namespace string, _ bool) error {
-		l.namespace = namespace
+		l.namespace, l.json = namespace, output.NewJSONList(l.Env.Stdout, l.Field)
+		if l.all {
+			l.json.SetNamespace(namespace)
+		}
 		res, err := list(namespace)
 		listed = listed || err == nil
 		if err != nil || l.Env.Format != output.JSON {
+			l.json.Abort()
 			return err
 		}
-		return l.printJSON(res)
+		return l.json.Close(res)
 	}
 	scope := "in any namespace that you may read"
 	if l.all {
@@ -148,17 +154,8 @@ func (l *Listing) Run(ctx context.Context, list func(namespace string) (proto.Me
 	return err
 }
 
-func (l *Listing) printJSON(res proto.Message) error {
-	line, err := output.MarshalJSON(res)
-	if err != nil {
-		return err
-	}
-	if l.all { // every response has at least its cluster
-		line = fmt.Appendf(nil, `{"namespace":%q,%s`, l.namespace, line[1:])
-	}
-	_, err = fmt.Fprintf(l.Env.Stdout, "%s\n", line)
-	return err
-}
+// JSON returns the output for the entries of a long list, which the result of the namespace then leaves out.
+func (l *Listing) JSON() *output.JSONList { return l.json }
 
 // Row adds a row to the table, which follows all text.
 func (l *Listing) Row(cells ...string) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 // tlsFlags holds the paths of the PEM files used for https endpoints. The flag names follow curl.
@@ -40,6 +41,11 @@ func (f *tlsFlags) load(endpoints []string) (*credentials.TLSFiles, error) {
 	}
 	if f.certFile == "" && f.keyFile != "" {
 		return nil, exit.Usagef("specify the client certificate with --cert", "--key requires --cert")
+	}
+	for _, flag := range [][2]string{{"--cacert", f.caFile}, {"--cert", f.certFile}, {"--key", f.keyFile}} {
+		if err := parse.Path(flag[1]); err != nil { // it may come from a variable
+			return nil, exit.Usagef("", "%s: %v", flag[0], err)
+		}
 	}
 	files, err := credentials.LoadTLSFiles(f.caFile, f.certFile, f.keyFile)
 	if err == nil {

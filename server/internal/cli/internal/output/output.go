@@ -92,11 +92,17 @@ func PrintJSON(w io.Writer, m proto.Message) error {
 }
 
 // Table writes aligned columns under a header row. Empty cells are shown as "-".
-type Table struct{ w *tabwriter.Writer }
+type Table struct {
+	w    *tabwriter.Writer
+	rows int
+}
 
-// NewTable starts a table. Nothing is written until Flush.
+// tableBlockRows is the number of rows after the header that a Table holds in memory, and aligns with each other.
+const tableBlockRows = 1000
+
+// NewTable starts a table. A table of up to tableBlockRows is not written until Flush.
 func NewTable(w io.Writer, header ...string) *Table {
-	t := &Table{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
+	t := &Table{w: tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)}
 	t.Row(header...)
 	return t
 }
@@ -109,6 +115,10 @@ func (t *Table) Row(cells ...string) {
 			cells[i] = "-"
 		}
 	}
+	if t.rows > 1 && (t.rows-1)%tableBlockRows == 0 {
+		_ = t.w.Flush() // ErrWriter records the error
+	}
+	t.rows++
 	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
 }
 

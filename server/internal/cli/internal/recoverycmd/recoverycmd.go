@@ -7,20 +7,20 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 )
 
 // SetLogIndex returns the parser of a flag that takes a log index.
 func SetLogIndex(to *uint64) func(string) error {
 	return func(s string) (err error) {
-		if *to, err = strconv.ParseUint(s, 10, 63); err != nil || *to == 0 {
+		if *to, err = parse.Uint(s, 63); err != nil || *to == 0 {
 			return errors.New("must be a log index of at least 1")
 		}
 		return nil

@@ -12,6 +12,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 // Store holds objects under slash-separated keys. Implementations are safe for concurrent use.
@@ -54,14 +56,17 @@ func Parse(s string) (Location, error) {
 		return Location{}, errors.New("the location is empty")
 	}
 	if !strings.Contains(s, "://") {
-		return Location{path: s}, nil
+		return Location{path: s}, parse.Path(s)
+	}
+	if err := parse.Text(s); err != nil {
+		return Location{}, err
 	}
 	switch u, err := url.Parse(s); {
 	case err != nil:
 	case u.User != nil:
 		return Location{}, errors.New("the URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	case u.Scheme == "file" && u.Host == "" && u.Path != "" && u.RawQuery == "":
-		return Location{path: u.Path}, nil
+		return Location{path: u.Path}, parse.Path(u.Path)
 	case u.Scheme == "s3" && u.Host != "":
 		return Location{url: u}, nil
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
 )
@@ -63,7 +63,7 @@ func parseAdminToken(token string) (*Hash, error) {
 }
 
 func (t *adminToken) read() (*Hash, error) {
-	content, err := os.ReadFile(t.file)
+	content, err := textfile.Read(t.file)
 	if err != nil {
 		return nil, fmt.Errorf("admin token file: %w", err)
 	}

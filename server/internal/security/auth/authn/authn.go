@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
@@ -202,6 +203,9 @@ func validateAdmins(admins []string) error {
 		if !known || !validSubject(subject) || strings.HasSuffix(subject, "*") {
 			return fmt.Errorf("auth.admins[%d] must be one principal or group, without wildcards, that starts with one of %s",
 				i, strings.Join(prefixes, " "))
+		}
+		if err := slips.Subject(subject); err != nil {
+			return fmt.Errorf("auth.admins[%d] %w", i, err)
 		}
 	}
 	return nil

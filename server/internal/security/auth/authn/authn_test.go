@@ -117,6 +117,7 @@ func TestInvalidConfig(t *testing.T) {
 		"no such file":              {AdminTokenFile: "missing"},
 		"not both":                  {AdminToken: GenerateAdminToken(), AdminTokenFile: "file"},
 		"auth.admins[0]":            {Admins: []string{"billing"}},
+		"looks like a list":         {Admins: []string{"cert:ops cert:sre"}},
 		"auth.admins[1]":            {Admins: []string{"cert:ops", "cert:*"}},
 		"[0]: name must":            with(func(p *ProviderConfig) { p.Name = "corp:eu" }),
 		"[0]: audience is required": with(func(p *ProviderConfig) { p.Audience = "" }),

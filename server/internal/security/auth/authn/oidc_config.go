@@ -4,7 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 const maxProviderNameBytes = 63
@@ -54,9 +55,9 @@ func (c ProviderConfig) validate() error {
 
 // checkProviderURL rejects URLs at which an attacker on the network could substitute keys.
 func checkProviderURL(field, raw string) error {
-	if u, err := url.Parse(raw); err == nil && u.Host != "" && u.User == nil {
+	if u, err := parse.URL(raw); err == nil {
 		loopback := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
-		if u.Scheme == "https" || u.Scheme == "http" && loopback {
+		if u.Scheme == "https" || loopback {
 			return nil
 		}
 	}

@@ -8,11 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 const maxProviderResponseBytes = 1 << 20
@@ -54,7 +55,7 @@ func fetchKeys(ctx context.Context, config ProviderConfig) (*keySet, error) {
 }
 
 func readKeyFile(path string) (*keySet, error) {
-	document, err := os.ReadFile(path)
+	document, err := textfile.Read(path)
 	if err != nil {
 		return nil, fmt.Errorf("jwks_file: %w", err)
 	}
@@ -85,7 +86,7 @@ func discoverKeysURL(ctx context.Context, client *http.Client, issuer string) (s
 func newProviderClient(config ProviderConfig) (*http.Client, error) {
 	t := &providerTransport{base: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
 	if config.CAFile != "" {
-		bundle, err := os.ReadFile(config.CAFile)
+		bundle, err := textfile.Read(config.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("ca_file: %w", err)
 		}
@@ -96,7 +97,7 @@ func newProviderClient(config ProviderConfig) (*http.Client, error) {
 		t.base.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
 	if config.BearerTokenFile != "" {
-		token, err := os.ReadFile(config.BearerTokenFile)
+		token, err := textfile.Read(config.BearerTokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("bearer_token_file: %w", err)
 		}

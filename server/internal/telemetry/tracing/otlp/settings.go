@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 const (
@@ -113,7 +115,7 @@ func (s *settings) parseTimeout(milliseconds string) error {
 }
 
 func (s *settings) loadRoots(file string) error {
-	data, err := os.ReadFile(file)
+	data, err := textfile.Read(file)
 	if err != nil {
 		return err
 	}
@@ -126,7 +128,7 @@ func (s *settings) loadRoots(file string) error {
 }
 
 func (s *settings) loadCertificate(file string) error {
-	certificate, err := tls.LoadX509KeyPair(file, env("CLIENT_KEY"))
+	certificate, err := textfile.KeyPair(file, env("CLIENT_KEY"))
 	if err == nil {
 		s.tls.Certificates = []tls.Certificate{certificate}
 	}

@@ -44,6 +44,8 @@ const (
 	AuthServiceGetPolicyProcedure = "/holdfast.v1.AuthService/GetPolicy"
 	// AuthServiceSetPolicyProcedure is the fully-qualified name of the AuthService's SetPolicy RPC.
 	AuthServiceSetPolicyProcedure = "/holdfast.v1.AuthService/SetPolicy"
+	// AuthServiceCheckPolicyProcedure is the fully-qualified name of the AuthService's CheckPolicy RPC.
+	AuthServiceCheckPolicyProcedure = "/holdfast.v1.AuthService/CheckPolicy"
 	// AuthServiceCreateTokenProcedure is the fully-qualified name of the AuthService's CreateToken RPC.
 	AuthServiceCreateTokenProcedure = "/holdfast.v1.AuthService/CreateToken"
 	// AuthServiceListTokensProcedure is the fully-qualified name of the AuthService's ListTokens RPC.
@@ -65,8 +67,12 @@ type AuthServiceClient interface {
 	// GetPolicy returns the current policy. It requires the `audit` or `admin` action.
 	GetPolicy(context.Context, *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error)
 	// SetPolicy atomically replaces the policy. It requires the `admin` action. An invalid policy
-	// fails with INVALID_ARGUMENT and changes nothing.
+	// fails with INVALID_ARGUMENT and changes nothing. So does one that adds a likely mistake, such as
+	// a `*` inside a prefix (HF-15.1).
 	SetPolicy(context.Context, *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error)
+	// CheckPolicy validates a policy as SetPolicy does, and fails with the same error, but changes
+	// nothing. It requires the `admin` action.
+	CheckPolicy(context.Context, *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error)
 	// CreateToken creates an API token. It requires the `admin` action.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
 	// ListTokens returns the API tokens, without their secrets. It requires the `audit` or `admin`
@@ -118,6 +124,12 @@ func NewAuthServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(authServiceMethods.ByName("SetPolicy")),
 			connect.WithClientOptions(opts...),
 		),
+		checkPolicy: connect.NewClient[v1.CheckPolicyRequest, v1.CheckPolicyResponse](
+			httpClient,
+			baseURL+AuthServiceCheckPolicyProcedure,
+			connect.WithSchema(authServiceMethods.ByName("CheckPolicy")),
+			connect.WithClientOptions(opts...),
+		),
 		createToken: connect.NewClient[v1.CreateTokenRequest, v1.CreateTokenResponse](
 			httpClient,
 			baseURL+AuthServiceCreateTokenProcedure,
@@ -146,6 +158,7 @@ type authServiceClient struct {
 	checkAccess      *connect.Client[v1.CheckAccessRequest, v1.CheckAccessResponse]
 	getPolicy        *connect.Client[v1.GetPolicyRequest, v1.GetPolicyResponse]
 	setPolicy        *connect.Client[v1.SetPolicyRequest, v1.SetPolicyResponse]
+	checkPolicy      *connect.Client[v1.CheckPolicyRequest, v1.CheckPolicyResponse]
 	createToken      *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
 	listTokens       *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
 	revokeToken      *connect.Client[v1.RevokeTokenRequest, v1.RevokeTokenResponse]
@@ -196,6 +209,15 @@ func (c *authServiceClient) SetPolicy(ctx context.Context, req *v1.SetPolicyRequ
 	return nil, err
 }
 
+// CheckPolicy calls holdfast.v1.AuthService.CheckPolicy.
+func (c *authServiceClient) CheckPolicy(ctx context.Context, req *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error) {
+	response, err := c.checkPolicy.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // CreateToken calls holdfast.v1.AuthService.CreateToken.
 func (c *authServiceClient) CreateToken(ctx context.Context, req *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {
 	response, err := c.createToken.CallUnary(ctx, connect.NewRequest(req))
@@ -236,8 +258,12 @@ type AuthServiceHandler interface {
 	// GetPolicy returns the current policy. It requires the `audit` or `admin` action.
 	GetPolicy(context.Context, *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error)
 	// SetPolicy atomically replaces the policy. It requires the `admin` action. An invalid policy
-	// fails with INVALID_ARGUMENT and changes nothing.
+	// fails with INVALID_ARGUMENT and changes nothing. So does one that adds a likely mistake, such as
+	// a `*` inside a prefix (HF-15.1).
 	SetPolicy(context.Context, *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error)
+	// CheckPolicy validates a policy as SetPolicy does, and fails with the same error, but changes
+	// nothing. It requires the `admin` action.
+	CheckPolicy(context.Context, *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error)
 	// CreateToken creates an API token. It requires the `admin` action.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
 	// ListTokens returns the API tokens, without their secrets. It requires the `audit` or `admin`
@@ -285,6 +311,12 @@ func NewAuthServiceHandler(svc AuthServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(authServiceMethods.ByName("SetPolicy")),
 		connect.WithHandlerOptions(opts...),
 	)
+	authServiceCheckPolicyHandler := connect.NewUnaryHandlerSimple(
+		AuthServiceCheckPolicyProcedure,
+		svc.CheckPolicy,
+		connect.WithSchema(authServiceMethods.ByName("CheckPolicy")),
+		connect.WithHandlerOptions(opts...),
+	)
 	authServiceCreateTokenHandler := connect.NewUnaryHandlerSimple(
 		AuthServiceCreateTokenProcedure,
 		svc.CreateToken,
@@ -315,6 +347,8 @@ func NewAuthServiceHandler(svc AuthServiceHandler, opts ...connect.HandlerOption
 			authServiceGetPolicyHandler.ServeHTTP(w, r)
 		case AuthServiceSetPolicyProcedure:
 			authServiceSetPolicyHandler.ServeHTTP(w, r)
+		case AuthServiceCheckPolicyProcedure:
+			authServiceCheckPolicyHandler.ServeHTTP(w, r)
 		case AuthServiceCreateTokenProcedure:
 			authServiceCreateTokenHandler.ServeHTTP(w, r)
 		case AuthServiceListTokensProcedure:
@@ -348,6 +382,10 @@ func (UnimplementedAuthServiceHandler) GetPolicy(context.Context, *v1.GetPolicyR
 
 func (UnimplementedAuthServiceHandler) SetPolicy(context.Context, *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.SetPolicy is not implemented"))
+}
+
+func (UnimplementedAuthServiceHandler) CheckPolicy(context.Context, *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.CheckPolicy is not implemented"))
 }
 
 func (UnimplementedAuthServiceHandler) CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {

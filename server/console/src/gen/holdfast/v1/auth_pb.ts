@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/auth.proto.
  */
 export const file_holdfast_v1_auth: GenFile = /*@__PURE__*/
-  fileDesc("ChZob2xkZmFzdC92MS9hdXRoLnByb3RvEgtob2xkZmFzdC52MSKdAQoGUG9saWN5EiAKBXJvbGVzGAEgAygLMhEuaG9sZGZhc3QudjEuUm9sZRIiCgZxdW90YXMYAiADKAsyEi5ob2xkZmFzdC52MS5RdW90YRIlCgVhdWRpdBgDIAMoCzIWLmhvbGRmYXN0LnYxLkF1ZGl0UnVsZRImCgVsb2NrcxgEIAMoCzIXLmhvbGRmYXN0LnYxLkxvY2tQb2xpY3kiSAoEUm9sZRIMCgRuYW1lGAEgASgJEhAKCHN1YmplY3RzGAIgAygJEiAKBXJ1bGVzGAMgAygLMhEuaG9sZGZhc3QudjEuUnVsZSI6CgRSdWxlEg8KB2FjdGlvbnMYASADKAkSEQoJbmFtZXNwYWNlGAIgASgJEg4KBnByZWZpeBgDIAEoCSKxAQoFUXVvdGESEQoJbmFtZXNwYWNlGAEgASgJEhEKCXByaW5jaXBhbBgCIAEoCRIUCgxtYXhfc2Vzc2lvbnMYAyABKA0SEgoKbWF4X2dyYW50cxgEIAEoDRITCgttYXhfd2FpdGVycxgFIAEoDRITCgttYXhfd2F0Y2hlcxgGIAEoDRIRCgltYXhfYnl0ZXMYByABKAQSDAoEcmF0ZRgIIAEoDRINCgVidXJzdBgJIAEoDSLWAgoKTG9ja1BvbGljeRIRCgluYW1lc3BhY2UYASABKAkSDgoGcHJlZml4GAIgASgJEioKB21pbl90dGwYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHbWF4X3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtaW5faG9sZBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtYXhfaG9sZBgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgpsb2NrX2RlbGF5GAcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhMKC21heF93YWl0ZXJzGAggASgNEg8KB3Blcm1pdHMYCSABKA0SDAoEcmFuaxgKIAEoDRIQCghvcmRlcmluZxgLIAEoCSIuCglBdWRpdFJ1bGUSEQoJbmFtZXNwYWNlGAEgASgJEg4KBnByZWZpeBgCIAEoCSIZChdHZXRTaWduSW5PcHRpb25zUmVxdWVzdCJhChhHZXRTaWduSW5PcHRpb25zUmVzcG9uc2USHgoWYXV0aGVudGljYXRpb25fZW5hYmxlZBgBIAEoCBIlCgRvaWRjGAIgASgLMhcuaG9sZGZhc3QudjEuT2lkY1NpZ25JbiJrCgpPaWRjU2lnbkluEhAKCHByb3ZpZGVyGAEgASgJEg4KBmlzc3VlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSDgoGc2NvcGVzGAQgAygJEhgKEHVzZV9hY2Nlc3NfdG9rZW4YBSABKAgiDwoNV2hvQW1JUmVxdWVzdCKWAQoOV2hvQW1JUmVzcG9uc2USEQoJcHJpbmNpcGFsGAEgASgJEg4KBmdyb3VwcxgCIAMoCRIOCgZtZXRob2QYAyABKAkSLwoLZXhwaXJlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiAKBXJvbGVzGAUgAygLMhEuaG9sZGZhc3QudjEuUm9sZSJoChJDaGVja0FjY2Vzc1JlcXVlc3QSDgoGYWN0aW9uGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIMCgRuYW1lGAMgASgJEhEKCXByaW5jaXBhbBgEIAEoCRIOCgZncm91cHMYBSADKAkiNAoTQ2hlY2tBY2Nlc3NSZXNwb25zZRIPCgdhbGxvd2VkGAEgASgIEgwKBHJvbGUYAiABKAkiEgoQR2V0UG9saWN5UmVxdWVzdCKGAQoRR2V0UG9saWN5UmVzcG9uc2USIwoGcG9saWN5GAEgASgLMhMuaG9sZGZhc3QudjEuUG9saWN5EhAKCHJldmlzaW9uGAIgASgEEiUKCHByZXZpb3VzGAMgASgLMhMuaG9sZGZhc3QudjEuUG9saWN5EhMKC3JvbGxlZF9iYWNrGAQgASgIIn8KEFNldFBvbGljeVJlcXVlc3QSIwoGcG9saWN5GAEgASgLMhMuaG9sZGZhc3QudjEuUG9saWN5Eh4KEWV4cGVjdGVkX3JldmlzaW9uGAIgASgESACIAQESEAoIcm9sbGJhY2sYAyABKAhCFAoSX2V4cGVjdGVkX3JldmlzaW9uIiUKEVNldFBvbGljeVJlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgEIpoBCghBcGlUb2tlbhIKCgJpZBgBIAEoCRIMCgRuYW1lGAIgASgJEi8KC2NyZWF0ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgtleHBpcmVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY3JlYXRlZF9ieRgFIAEoCSJKChJDcmVhdGVUb2tlblJlcXVlc3QSDAoEbmFtZRgBIAEoCRImCgN0dGwYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iUAoTQ3JlYXRlVG9rZW5SZXNwb25zZRIkCgV0b2tlbhgBIAEoCzIVLmhvbGRmYXN0LnYxLkFwaVRva2VuEhMKBnNlY3JldBgCIAEoCUIDgAEBIjoKEUxpc3RUb2tlbnNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoDRISCgpwYWdlX3Rva2VuGAIgASgJIlQKEkxpc3RUb2tlbnNSZXNwb25zZRIlCgZ0b2tlbnMYASADKAsyFS5ob2xkZmFzdC52MS5BcGlUb2tlbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiIAoSUmV2b2tlVG9rZW5SZXF1ZXN0EgoKAmlkGAEgASgJIhUKE1Jldm9rZVRva2VuUmVzcG9uc2UyjgUKC0F1dGhTZXJ2aWNlEl8KEEdldFNpZ25Jbk9wdGlvbnMSJC5ob2xkZmFzdC52MS5HZXRTaWduSW5PcHRpb25zUmVxdWVzdBolLmhvbGRmYXN0LnYxLkdldFNpZ25Jbk9wdGlvbnNSZXNwb25zZRJBCgZXaG9BbUkSGi5ob2xkZmFzdC52MS5XaG9BbUlSZXF1ZXN0GhsuaG9sZGZhc3QudjEuV2hvQW1JUmVzcG9uc2USUAoLQ2hlY2tBY2Nlc3MSHy5ob2xkZmFzdC52MS5DaGVja0FjY2Vzc1JlcXVlc3QaIC5ob2xkZmFzdC52MS5DaGVja0FjY2Vzc1Jlc3BvbnNlEkoKCUdldFBvbGljeRIdLmhvbGRmYXN0LnYxLkdldFBvbGljeVJlcXVlc3QaHi5ob2xkZmFzdC52MS5HZXRQb2xpY3lSZXNwb25zZRJKCglTZXRQb2xpY3kSHS5ob2xkZmFzdC52MS5TZXRQb2xpY3lSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuU2V0UG9saWN5UmVzcG9uc2USUAoLQ3JlYXRlVG9rZW4SHy5ob2xkZmFzdC52MS5DcmVhdGVUb2tlblJlcXVlc3QaIC5ob2xkZmFzdC52MS5DcmVhdGVUb2tlblJlc3BvbnNlEk0KCkxpc3RUb2tlbnMSHi5ob2xkZmFzdC52MS5MaXN0VG9rZW5zUmVxdWVzdBofLmhvbGRmYXN0LnYxLkxpc3RUb2tlbnNSZXNwb25zZRJQCgtSZXZva2VUb2tlbhIfLmhvbGRmYXN0LnYxLlJldm9rZVRva2VuUmVxdWVzdBogLmhvbGRmYXN0LnYxLlJldm9rZVRva2VuUmVzcG9uc2VCRlpEZ2l0aHViLmNvbS9ob2xkZmFzdC1kZXYvaG9sZGZhc3QvcHJvdG8vZ2VuL2dvL2hvbGRmYXN0L3YxO2hvbGRmYXN0djFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("ChZob2xkZmFzdC92MS9hdXRoLnByb3RvEgtob2xkZmFzdC52MSKdAQoGUG9saWN5EiAKBXJvbGVzGAEgAygLMhEuaG9sZGZhc3QudjEuUm9sZRIiCgZxdW90YXMYAiADKAsyEi5ob2xkZmFzdC52MS5RdW90YRIlCgVhdWRpdBgDIAMoCzIWLmhvbGRmYXN0LnYxLkF1ZGl0UnVsZRImCgVsb2NrcxgEIAMoCzIXLmhvbGRmYXN0LnYxLkxvY2tQb2xpY3kiSAoEUm9sZRIMCgRuYW1lGAEgASgJEhAKCHN1YmplY3RzGAIgAygJEiAKBXJ1bGVzGAMgAygLMhEuaG9sZGZhc3QudjEuUnVsZSI6CgRSdWxlEg8KB2FjdGlvbnMYASADKAkSEQoJbmFtZXNwYWNlGAIgASgJEg4KBnByZWZpeBgDIAEoCSKxAQoFUXVvdGESEQoJbmFtZXNwYWNlGAEgASgJEhEKCXByaW5jaXBhbBgCIAEoCRIUCgxtYXhfc2Vzc2lvbnMYAyABKA0SEgoKbWF4X2dyYW50cxgEIAEoDRITCgttYXhfd2FpdGVycxgFIAEoDRITCgttYXhfd2F0Y2hlcxgGIAEoDRIRCgltYXhfYnl0ZXMYByABKAQSDAoEcmF0ZRgIIAEoDRINCgVidXJzdBgJIAEoDSLWAgoKTG9ja1BvbGljeRIRCgluYW1lc3BhY2UYASABKAkSDgoGcHJlZml4GAIgASgJEioKB21pbl90dGwYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHbWF4X3R0bBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtaW5faG9sZBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIrCghtYXhfaG9sZBgGIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhItCgpsb2NrX2RlbGF5GAcgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhMKC21heF93YWl0ZXJzGAggASgNEg8KB3Blcm1pdHMYCSABKA0SDAoEcmFuaxgKIAEoDRIQCghvcmRlcmluZxgLIAEoCSIuCglBdWRpdFJ1bGUSEQoJbmFtZXNwYWNlGAEgASgJEg4KBnByZWZpeBgCIAEoCSIZChdHZXRTaWduSW5PcHRpb25zUmVxdWVzdCJhChhHZXRTaWduSW5PcHRpb25zUmVzcG9uc2USHgoWYXV0aGVudGljYXRpb25fZW5hYmxlZBgBIAEoCBIlCgRvaWRjGAIgASgLMhcuaG9sZGZhc3QudjEuT2lkY1NpZ25JbiJrCgpPaWRjU2lnbkluEhAKCHByb3ZpZGVyGAEgASgJEg4KBmlzc3VlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSDgoGc2NvcGVzGAQgAygJEhgKEHVzZV9hY2Nlc3NfdG9rZW4YBSABKAgiDwoNV2hvQW1JUmVxdWVzdCKWAQoOV2hvQW1JUmVzcG9uc2USEQoJcHJpbmNpcGFsGAEgASgJEg4KBmdyb3VwcxgCIAMoCRIOCgZtZXRob2QYAyABKAkSLwoLZXhwaXJlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiAKBXJvbGVzGAUgAygLMhEuaG9sZGZhc3QudjEuUm9sZSJoChJDaGVja0FjY2Vzc1JlcXVlc3QSDgoGYWN0aW9uGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIMCgRuYW1lGAMgASgJEhEKCXByaW5jaXBhbBgEIAEoCRIOCgZncm91cHMYBSADKAkiNAoTQ2hlY2tBY2Nlc3NSZXNwb25zZRIPCgdhbGxvd2VkGAEgASgIEgwKBHJvbGUYAiABKAkiEgoQR2V0UG9saWN5UmVxdWVzdCKGAQoRR2V0UG9saWN5UmVzcG9uc2USIwoGcG9saWN5GAEgASgLMhMuaG9sZGZhc3QudjEuUG9saWN5EhAKCHJldmlzaW9uGAIgASgEEiUKCHByZXZpb3VzGAMgASgLMhMuaG9sZGZhc3QudjEuUG9saWN5EhMKC3JvbGxlZF9iYWNrGAQgASgIIn8KEFNldFBvbGljeVJlcXVlc3QSIwoGcG9saWN5GAEgASgLMhMuaG9sZGZhc3QudjEuUG9saWN5Eh4KEWV4cGVjdGVkX3JldmlzaW9uGAIgASgESACIAQESEAoIcm9sbGJhY2sYAyABKAhCFAoSX2V4cGVjdGVkX3JldmlzaW9uIiUKEVNldFBvbGljeVJlc3BvbnNlEhAKCHJldmlzaW9uGAEgASgEIksKEkNoZWNrUG9saWN5UmVxdWVzdBIjCgZwb2xpY3kYASABKAsyEy5ob2xkZmFzdC52MS5Qb2xpY3kSEAoIcm9sbGJhY2sYAiABKAgiFQoTQ2hlY2tQb2xpY3lSZXNwb25zZSKaAQoIQXBpVG9rZW4SCgoCaWQYASABKAkSDAoEbmFtZRgCIAEoCRIvCgtjcmVhdGVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLZXhwaXJlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhIKCmNyZWF0ZWRfYnkYBSABKAkiSgoSQ3JlYXRlVG9rZW5SZXF1ZXN0EgwKBG5hbWUYASABKAkSJgoDdHRsGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIlAKE0NyZWF0ZVRva2VuUmVzcG9uc2USJAoFdG9rZW4YASABKAsyFS5ob2xkZmFzdC52MS5BcGlUb2tlbhITCgZzZWNyZXQYAiABKAlCA4ABASI6ChFMaXN0VG9rZW5zUmVxdWVzdBIRCglwYWdlX3NpemUYASABKA0SEgoKcGFnZV90b2tlbhgCIAEoCSJUChJMaXN0VG9rZW5zUmVzcG9uc2USJQoGdG9rZW5zGAEgAygLMhUuaG9sZGZhc3QudjEuQXBpVG9rZW4SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIiAKElJldm9rZVRva2VuUmVxdWVzdBIKCgJpZBgBIAEoCSIVChNSZXZva2VUb2tlblJlc3BvbnNlMuAFCgtBdXRoU2VydmljZRJfChBHZXRTaWduSW5PcHRpb25zEiQuaG9sZGZhc3QudjEuR2V0U2lnbkluT3B0aW9uc1JlcXVlc3QaJS5ob2xkZmFzdC52MS5HZXRTaWduSW5PcHRpb25zUmVzcG9uc2USQQoGV2hvQW1JEhouaG9sZGZhc3QudjEuV2hvQW1JUmVxdWVzdBobLmhvbGRmYXN0LnYxLldob0FtSVJlc3BvbnNlElAKC0NoZWNrQWNjZXNzEh8uaG9sZGZhc3QudjEuQ2hlY2tBY2Nlc3NSZXF1ZXN0GiAuaG9sZGZhc3QudjEuQ2hlY2tBY2Nlc3NSZXNwb25zZRJKCglHZXRQb2xpY3kSHS5ob2xkZmFzdC52MS5HZXRQb2xpY3lSZXF1ZXN0Gh4uaG9sZGZhc3QudjEuR2V0UG9saWN5UmVzcG9uc2USSgoJU2V0UG9saWN5Eh0uaG9sZGZhc3QudjEuU2V0UG9saWN5UmVxdWVzdBoeLmhvbGRmYXN0LnYxLlNldFBvbGljeVJlc3BvbnNlElAKC0NoZWNrUG9saWN5Eh8uaG9sZGZhc3QudjEuQ2hlY2tQb2xpY3lSZXF1ZXN0GiAuaG9sZGZhc3QudjEuQ2hlY2tQb2xpY3lSZXNwb25zZRJQCgtDcmVhdGVUb2tlbhIfLmhvbGRmYXN0LnYxLkNyZWF0ZVRva2VuUmVxdWVzdBogLmhvbGRmYXN0LnYxLkNyZWF0ZVRva2VuUmVzcG9uc2USTQoKTGlzdFRva2VucxIeLmhvbGRmYXN0LnYxLkxpc3RUb2tlbnNSZXF1ZXN0Gh8uaG9sZGZhc3QudjEuTGlzdFRva2Vuc1Jlc3BvbnNlElAKC1Jldm9rZVRva2VuEh8uaG9sZGZhc3QudjEuUmV2b2tlVG9rZW5SZXF1ZXN0GiAuaG9sZGZhc3QudjEuUmV2b2tlVG9rZW5SZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * Policy is the replicated configuration of access control, quotas and auditing. A policy file is
@@ -685,6 +685,49 @@ export const SetPolicyResponseSchema: GenMessage<SetPolicyResponse> = /*@__PURE_
   messageDesc(file_holdfast_v1_auth, 16);
 
 /**
+ * CheckPolicyRequest contains the policy that a SetPolicyRequest would have.
+ *
+ * @generated from message holdfast.v1.CheckPolicyRequest
+ */
+export type CheckPolicyRequest = Message<"holdfast.v1.CheckPolicyRequest"> & {
+  /**
+   * The new policy. Required.
+   *
+   * @generated from field: holdfast.v1.Policy policy = 1;
+   */
+  policy?: Policy | undefined;
+
+  /**
+   * As in SetPolicyRequest.
+   *
+   * @generated from field: bool rollback = 2;
+   */
+  rollback: boolean;
+};
+
+/**
+ * Describes the message holdfast.v1.CheckPolicyRequest.
+ * Use `create(CheckPolicyRequestSchema)` to create a new message.
+ */
+export const CheckPolicyRequestSchema: GenMessage<CheckPolicyRequest> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_auth, 17);
+
+/**
+ * CheckPolicyResponse confirms that the policy is valid.
+ *
+ * @generated from message holdfast.v1.CheckPolicyResponse
+ */
+export type CheckPolicyResponse = Message<"holdfast.v1.CheckPolicyResponse"> & {
+};
+
+/**
+ * Describes the message holdfast.v1.CheckPolicyResponse.
+ * Use `create(CheckPolicyResponseSchema)` to create a new message.
+ */
+export const CheckPolicyResponseSchema: GenMessage<CheckPolicyResponse> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_auth, 18);
+
+/**
  * ApiToken describes an API token.
  *
  * @generated from message holdfast.v1.ApiToken
@@ -732,7 +775,7 @@ export type ApiToken = Message<"holdfast.v1.ApiToken"> & {
  * Use `create(ApiTokenSchema)` to create a new message.
  */
 export const ApiTokenSchema: GenMessage<ApiToken> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 17);
+  messageDesc(file_holdfast_v1_auth, 19);
 
 /**
  * CreateTokenRequest describes the token to create.
@@ -760,7 +803,7 @@ export type CreateTokenRequest = Message<"holdfast.v1.CreateTokenRequest"> & {
  * Use `create(CreateTokenRequestSchema)` to create a new message.
  */
 export const CreateTokenRequestSchema: GenMessage<CreateTokenRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 18);
+  messageDesc(file_holdfast_v1_auth, 20);
 
 /**
  * CreateTokenResponse contains the new token.
@@ -789,7 +832,7 @@ export type CreateTokenResponse = Message<"holdfast.v1.CreateTokenResponse"> & {
  * Use `create(CreateTokenResponseSchema)` to create a new message.
  */
 export const CreateTokenResponseSchema: GenMessage<CreateTokenResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 19);
+  messageDesc(file_holdfast_v1_auth, 21);
 
 /**
  * ListTokensRequest selects a page of tokens.
@@ -817,7 +860,7 @@ export type ListTokensRequest = Message<"holdfast.v1.ListTokensRequest"> & {
  * Use `create(ListTokensRequestSchema)` to create a new message.
  */
 export const ListTokensRequestSchema: GenMessage<ListTokensRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 20);
+  messageDesc(file_holdfast_v1_auth, 22);
 
 /**
  * ListTokensResponse is a page of tokens.
@@ -845,7 +888,7 @@ export type ListTokensResponse = Message<"holdfast.v1.ListTokensResponse"> & {
  * Use `create(ListTokensResponseSchema)` to create a new message.
  */
 export const ListTokensResponseSchema: GenMessage<ListTokensResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 21);
+  messageDesc(file_holdfast_v1_auth, 23);
 
 /**
  * RevokeTokenRequest identifies the token to revoke.
@@ -866,7 +909,7 @@ export type RevokeTokenRequest = Message<"holdfast.v1.RevokeTokenRequest"> & {
  * Use `create(RevokeTokenRequestSchema)` to create a new message.
  */
 export const RevokeTokenRequestSchema: GenMessage<RevokeTokenRequest> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 22);
+  messageDesc(file_holdfast_v1_auth, 24);
 
 /**
  * RevokeTokenResponse confirms that the token is no longer valid.
@@ -881,7 +924,7 @@ export type RevokeTokenResponse = Message<"holdfast.v1.RevokeTokenResponse"> & {
  * Use `create(RevokeTokenResponseSchema)` to create a new message.
  */
 export const RevokeTokenResponseSchema: GenMessage<RevokeTokenResponse> = /*@__PURE__*/
-  messageDesc(file_holdfast_v1_auth, 23);
+  messageDesc(file_holdfast_v1_auth, 25);
 
 /**
  * AuthService manages the policy and API tokens, and lets callers inspect their own access.
@@ -935,7 +978,8 @@ export const AuthService: GenService<{
   },
   /**
    * SetPolicy atomically replaces the policy. It requires the `admin` action. An invalid policy
-   * fails with INVALID_ARGUMENT and changes nothing.
+   * fails with INVALID_ARGUMENT and changes nothing. So does one that adds a likely mistake, such as
+   * a `*` inside a prefix (HF-15.1).
    *
    * @generated from rpc holdfast.v1.AuthService.SetPolicy
    */
@@ -943,6 +987,17 @@ export const AuthService: GenService<{
     methodKind: "unary";
     input: typeof SetPolicyRequestSchema;
     output: typeof SetPolicyResponseSchema;
+  },
+  /**
+   * CheckPolicy validates a policy as SetPolicy does, and fails with the same error, but changes
+   * nothing. It requires the `admin` action.
+   *
+   * @generated from rpc holdfast.v1.AuthService.CheckPolicy
+   */
+  checkPolicy: {
+    methodKind: "unary";
+    input: typeof CheckPolicyRequestSchema;
+    output: typeof CheckPolicyResponseSchema;
   },
   /**
    * CreateToken creates an API token. It requires the `admin` action.
