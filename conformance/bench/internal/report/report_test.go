@@ -19,7 +19,7 @@ func read(t *testing.T, dir, name string) string {
 	return string(text)
 }
 
-func TestPageDerivesRatiosModelAndVerdicts(t *testing.T) {
+func TestPageDerivesRatiosModelAndTables(t *testing.T) {
 	const secured = results.HoldfastSecured
 	dir := t.TempDir()
 	var callers, saturation, shards, latency, failover results.Section
@@ -42,8 +42,12 @@ func TestPageDerivesRatiosModelAndVerdicts(t *testing.T) {
 	var overload results.Section
 	overload.Add(results.Etcd, 100, results.Values{results.Throughput: 500, results.LostLocks: 0})
 	overload.Add(results.Etcd, 4000, results.Values{results.Throughput: 5, results.LostLocks: 49})
+	var revision results.Section
+	revision.Add(results.Holdfast, 1, results.Values{results.Throughput: 900})
+	revision.Add("main", 1, results.Values{results.Throughput: 600})
 	for name, s := range map[string]results.Section{
 		"callers": callers, "saturation": saturation, "shards": shards, "latency": latency, "failover": failover, "overload": overload,
+		"revision": revision,
 	} {
 		if err := s.Save(dir, name); err != nil {
 			t.Fatal(err)
@@ -56,9 +60,9 @@ func TestPageDerivesRatiosModelAndVerdicts(t *testing.T) {
 	for _, want := range []string{
 		"| Relative to etcd | 2× |", "| Relative to etcd, secured | 3× |",
 		"| 4×1,024 | 2 | 233,000 |", "| 4×1,024 | 8 | 350,000 |", "| 90,000 | 0.667 | 0.8 |",
-		"ops/s, open | **Missed** |", "ops/s, secured | Met |", "N clusters) | **Missed** |",
-		"10 ms (P99) | Met up to 1,000 ops/s,", "5 ms (P95) | **Missed** |",
-		"leader killed | Met |", "leader silent | **Missed** |", "| Durability | Not measured |",
+		"| 1,000 | 1,000 | 6 (6 to 6) | 8 (8 to 8) |", "| 5,000 | 3,000 |",
+		"| Holdfast | 90 (90 to 90) | 800 (700 to 1,100) |", notMeasured,
+		"| Ops/s, callers: 1 | 900 (900 to 900) | 600 (600 to 600) | 1.5 |",
 		"busy with other work (failover)", "2 operations failed",
 		"| etcd (ops/s) | 500 | 5 |\n| Bystanders that lost their lock | 0 | 49 |",
 	} {
