@@ -126,8 +126,6 @@ def on_files(files, config):
 
 def on_page_markdown(markdown, page, **_):
     """Rank guides above the Go API and the documents for contributors in search results."""
-    if re.match(
-        r"api/|docs/(adr|design)/|conformance/|server/(?!deploy/)|tools/|.*DESIGN", page.file.src_uri
-    ):
+    if re.match(r"api/|docs/design/|conformance/|server/(?!deploy/)|tools/|.*DESIGN", page.file.src_uri):
         page.meta.setdefault("search", {"boost": 0.3})
     return markdown

@@ -168,7 +168,7 @@ def test_navigation_omits_documents_for_contributors():
     html = (SITE / "index.html").read_text("utf-8")
     links = re.findall(r'<a href="([^"]*)" class="md-(?:nav|tabs)__link', html)
     assert "docs/guides/backup.html" in links
-    assert [link for link in links if link.startswith(("docs/adr/", "docs/design/"))] == []
+    assert [link for link in links if link.startswith("docs/design/")] == []
 
 
 @pytest.mark.parametrize(

@@ -227,10 +227,9 @@ func (c *checker) checkLinks(name string, lines []string) {
 	}
 }
 
-// checkListed exempts ADRs, which have their own index.
 func (c *checker) checkListed(name string) {
 	page, inDocs := strings.CutPrefix(name, "docs/")
-	if !inDocs || page == "README.md" || strings.HasPrefix(page, "adr/") {
+	if !inDocs || page == "README.md" {
 		return
 	}
 	if index, err := fs.ReadFile(c.root, "docs/README.md"); err != nil || !strings.Contains(string(index), "]("+page+")") {
