@@ -50,7 +50,8 @@ func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) 
 	e.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(candidacy, func() { cancel(errResigned) })()
+	stop := context.AfterFunc(candidacy, func() { cancel(errResigned) })
+	defer stop()
 
 	h, err := e.c.Lock(e.name).Acquire(ctx, opts...)
 	if err != nil {

@@ -107,7 +107,8 @@ func Witness(url string, openS3 store.OpenS3) rollback.Witness {
 		})
 		if evidence.Kind == rollback.Diverged {
 			// Its cluster may be running, and not have seen a rehearsal yet. Its leader then cancels ctx.
-			if sleep(ctx, leaderWait); errors.Is(ctx.Err(), context.Canceled) {
+			sleep(ctx, leaderWait)
+			if errors.Is(ctx.Err(), context.Canceled) {
 				return rollback.Evidence{}, ctx.Err()
 			}
 		}

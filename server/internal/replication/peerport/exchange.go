@@ -39,7 +39,8 @@ func (s *Streams) Exchange(node, address string, request []byte, timeout time.Du
 // serveExchange responds to one Exchange call and closes the connection.
 func (p *Port) serveExchange(conn net.Conn) {
 	defer func() { _ = conn.Close() }()
-	defer closeOn(p.closed, conn)()
+	stop := closeOn(p.closed, conn)
+	defer stop()
 	respond := p.exchangeHandler.Load()
 	if respond == nil || conn.SetDeadline(time.Now().Add(p.timeout)) != nil {
 		return
