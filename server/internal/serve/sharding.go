@@ -67,6 +67,18 @@ func (s *sharding) Barrier(ctx context.Context) error {
 
 func (s *sharding) Reverted(ctx context.Context, evidence string, tokenFloor uint64) error {
 	s.server.node.Rollback().Report(rollback.Evidence{Source: "directory cluster", Detail: evidence, Kind: rollback.Mitigated})
+	return s.startGrace(ctx, tokenFloor)
+}
+
+// Diverged first starts a grace period, which keeps the next leader from granting until it has seen the evidence too.
+func (s *sharding) Diverged(ctx context.Context, evidence string) {
+	if err := s.startGrace(ctx, 0); err != nil {
+		s.Logger.Warn("cannot start a grace period before stopping", "error", err)
+	}
+	s.server.node.Rollback().Report(rollback.Evidence{Source: "member cluster", Detail: evidence, Kind: rollback.Diverged})
+}
+
+func (s *sharding) startGrace(ctx context.Context, tokenFloor uint64) error {
 	command := &locktable.BeginTerm{TokenFloor: tokenFloor, GracePeriod: s.server.config.GracePeriod.Milliseconds(), StartGrace: locktable.GraceAfterRevert}
 	var version uint32
 	s.View(func(t *locktable.Table) { version = t.SemanticsVersion() })

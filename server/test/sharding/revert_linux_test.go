@@ -51,3 +51,32 @@ func TestRevertedMemberProtectsForgottenHolder(t *testing.T) {
 		t.Errorf("the log does not report the revert: %v\n%s", err, log)
 	}
 }
+
+// HF-31.17: the directory cluster has no backup store, so only the member can reveal the revert.
+func TestRevertedDirectoryDoesNotServeMovedNamespace(t *testing.T) {
+	t.Parallel()
+	b := newTestbed(t, devcluster.GroupConfig{Clusters: 2, Config: devcluster.Config{Nodes: 1}}).start()
+	directory := b.clusters[0]
+	node, copied := directory.Nodes[0], filepath.Join(b.dir, "copy")
+	locks := holdfastv1connect.NewLockServiceClient(directory.AdminClient(), node.ClientURL)
+	b.cli(directory, "namespace", "create", "billing", "--cluster", "c1")
+	node.Stop(b.ctx())
+	b.must(os.CopyFS(copied, os.DirFS(node.Dir)))
+	b.restart(node)
+	b.cli(directory, "namespace", "move", "billing", "--to", "c2")
+
+	node.Kill()
+	b.must(os.RemoveAll(node.Dir))
+	b.must(os.Rename(copied, node.Dir))
+	b.must(node.Start())
+	b.eventually(func(ctx context.Context) error {
+		if res, _ := locks.Acquire(ctx, &v1.AcquireRequest{Namespace: "billing", Name: "job"}); res.GetGrant() != nil {
+			b.Fatalf("granted a lock in the moved namespace: %v", res)
+		}
+		log, err := os.ReadFile(node.LogFile)
+		if !bytes.Contains(log, []byte("cannot be used after a rollback: member cluster: cluster c2 has version")) {
+			return errors.Join(err, errors.New("the node has not stopped"))
+		}
+		return nil
+	})
+}

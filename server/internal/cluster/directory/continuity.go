@@ -8,8 +8,8 @@ import (
 // maxPause is the shortest time in which a cluster that does not run can be declared lost and be taken over.
 const maxPause = callTimeout + time.Second
 
-// Continuity is a node's knowledge that its cluster has been in service ever since the directory or an operator
-// confirmed its membership (HF-31.16). It is never stored, because a disk cannot show how long it has been out of use.
+// Continuity is a node's knowledge that its cluster has been in service ever since it was
+// confirmed (HF-31.16, HF-31.17). It is never stored, because a disk cannot show how long it has been out of use.
 // The zero value is unconfirmed, and is safe for concurrent use.
 type Continuity struct {
 	mu          sync.Mutex

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
@@ -19,7 +22,7 @@ const (
 )
 
 // Gate returns a proposer that passes nothing to next until the lock table knows what it may serve (HF-31.2,
-// HF-31.16). Audit records are exempt, because the changes that it waits for are audited.
+// HF-31.16, HF-31.17). Audit records are exempt, because the changes that it waits for are audited.
 func (n *Node) Gate(next router.Proposer) router.Proposer { return gatedProposer{next, n} }
 
 type gatedProposer struct {
@@ -72,14 +75,29 @@ func mayUseLocks(state *locktable.AdmissionState, command locktable.Command) boo
 	return command.Subject().Session != 0
 }
 
-// admitChange keeps the coordinator from correcting the records of an unconfirmed member, because they are the evidence of a revert.
+// altersEvidence reports whether a request changes the records that could reveal a revert of this cluster.
+func (n *Node) altersEvidence(req proto.Message) bool {
+	switch req := req.(type) {
+	case *dirv1.ApplyRequest:
+		return req.GetPlace() != nil || req.GetReconcile() != nil
+	case *v1.MoveNamespaceRequest, *v1.AbortMoveRequest, *v1.ForgetClusterRequest:
+		return n.Local.AdmissionState().Sharding.IsDirectory
+	}
+	return false
+}
+
+// admitChange holds back such a request while the cluster is unconfirmed.
 func (n *Node) admitChange(ctx context.Context) error {
 	n.awaitConfirmation(ctx, func() bool { return true })
 	return n.requireConfirmation()
 }
 
 func (n *Node) awaitConfirmation(ctx context.Context, needed func() bool) {
-	for deadline := time.Now().Add(confirmationTimeout); n.isUnconfirmed(n.Local.AdmissionState().Sharding) && needed(); {
+	timeout := confirmationTimeout
+	if n.Local.AdmissionState().Sharding.IsDirectory {
+		timeout += inquiryTimeout
+	}
+	for deadline := time.Now().Add(timeout); n.isUnconfirmed(n.Local.AdmissionState().Sharding) && needed(); {
 		if ctx.Err() != nil || time.Now().After(deadline) {
 			return
 		}
@@ -92,8 +110,12 @@ func (n *Node) requireConfirmation() error {
 	if !n.isUnconfirmed(s) {
 		return nil
 	}
+	condition := "the directory has confirmed its namespaces"
+	if s.IsDirectory {
+		condition = "it has compared the directory with the records of its members"
+	}
 	return apierror.Wrap(&v1.Error{
-		Reason: apierror.NamespaceUnavailable, Message: "cluster " + s.Name + " grants no locks until the directory has confirmed its namespaces",
+		Reason: apierror.NamespaceUnavailable, Message: "cluster " + s.Name + " grants no locks until " + condition,
 		Hint: "the request had no effect; retry it, and run `holdfast cluster doctor` if the error persists",
 	})
 }

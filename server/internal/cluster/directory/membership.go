@@ -20,7 +20,7 @@ const (
 	offlineTimeout = time.Second
 )
 
-// Confirmation records whether a member may grant locks without asking the directory. Continuity implements it.
+// Confirmation records whether a cluster may grant locks without asking the others. Continuity implements it.
 type Confirmation interface {
 	Confirmed() bool
 	Confirm()
@@ -32,7 +32,7 @@ type resumption struct{ term, index uint64 }
 func isMember(s locktable.Sharding) bool { return s.Enabled() && !s.IsDirectory }
 
 func (n *Node) isUnconfirmed(s locktable.Sharding) bool {
-	return isMember(s) && !n.Confirmation.Confirmed()
+	return (isMember(s) || s.IsDirectory && len(n.Clusters) > 0) && !n.Confirmation.Confirmed()
 }
 
 // checkMembership makes a member give up the namespaces that are elsewhere, and confirms it. It returns the time
@@ -40,7 +40,7 @@ func (n *Node) isUnconfirmed(s locktable.Sharding) bool {
 func (n *Node) checkMembership(ctx context.Context) time.Duration {
 	defer n.checked.Store(true)
 	s := n.load()
-	if n.isUnconfirmed(s.Sharding) {
+	if isMember(s.Sharding) && n.isUnconfirmed(s.Sharding) {
 		return n.seekConfirmation(ctx, s)
 	}
 	n.resumed = resumption{}
@@ -186,6 +186,9 @@ func (n *Node) answerMember(ctx context.Context, req *dirv1.CheckMembershipReque
 	isPinned := record.GetPinned().GetClusterId() == req.GetCluster().GetClusterId()
 	for _, p := range req.GetServing() {
 		entry := entryOf(s.dir, p.GetNamespace())
+		if req.GetUnconfirmed() && same(req.GetDirectory(), s.self) && contradicts(s.dir, name, p) { // The next poll finds out why.
+			return nil, refusef("the directory does not know how namespace %s came to cluster %s", p.GetNamespace(), name)
+		}
 		if isPinned && (entry.GetHome() == name || inProgress(entry.GetMove()) && !req.GetUnconfirmed()) {
 			continue // The coordinator sends the next placement.
 		}

@@ -35,6 +35,8 @@ type Local interface {
 	Barrier(ctx context.Context) error
 	// Reverted starts a grace period with tokens above a floor, and reports the evidence to operators.
 	Reverted(ctx context.Context, evidence string, tokenFloor uint64) error
+	// Diverged stops this node for good, because its cluster has lost decisions that others have acted on.
+	Diverged(ctx context.Context, evidence string)
 	// IsLeader reports whether this node accepts commands.
 	IsLeader() bool
 	// Submit commits a command. After an error, the command may still be applied.
@@ -109,6 +111,11 @@ func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) 
 	if err := n.enable(ctx); err != nil {
 		return nil, err
 	}
+	if n.altersEvidence(req) {
+		if err := n.admitChange(ctx); err != nil {
+			return nil, err
+		}
+	}
 	switch req := req.(type) {
 	case *dirv1.IdentifyRequest:
 		return &dirv1.IdentifyResponse{}, n.identify(req)
@@ -117,11 +124,6 @@ func (n *Node) Handle(ctx context.Context, principal string, req proto.Message) 
 	case *dirv1.InspectRequest:
 		return n.inspect(req)
 	case *dirv1.ApplyRequest:
-		if req.GetPlace() != nil || req.GetReconcile() != nil {
-			if err := n.admitChange(ctx); err != nil {
-				return nil, err
-			}
-		}
 		return n.apply(ctx, principal, req)
 	case *v1.GetDirectoryRequest:
 		return n.describe(), nil

@@ -44,6 +44,9 @@ func (n *Node) poll(ctx context.Context, name string) time.Duration {
 	if !r.state.surveyed() || r.state.dir.GetClusters()[name] == nil {
 		return idleInterval
 	}
+	if n.isUnconfirmed(r.state.Sharding) {
+		return busyInterval
+	}
 	last := n.lastPoll(name)
 	r.failures, r.silent = map[string]error{}, map[string]error{}
 	r.err = r.run(ctx, last)
@@ -83,7 +86,7 @@ func (r *round) run(ctx context.Context, last pollResult) (err error) {
 	if r.report, err = r.node.inspectCluster(ctx, r.state, &dirv1.InspectRequest{Name: r.name}); err != nil {
 		return err
 	}
-	if err := checkID(record, r.report); err != nil {
+	if err := cmp.Or(r.node.checkCurrent(ctx, r.name, r.report), checkID(record, r.report)); err != nil {
 		return err
 	}
 	if !same(r.report.GetDirectory(), r.state.self) {

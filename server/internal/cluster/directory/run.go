@@ -85,7 +85,7 @@ func (n *Node) supervise(ctx context.Context) (err error) {
 		return err
 	}
 	s := n.load()
-	if err := n.checkSettings(s); err != nil {
+	if err := cmp.Or(n.confirmDirectory(ctx, s), n.checkSettings(s)); err != nil {
 		return err
 	}
 	if !s.IsDirectory {

@@ -19,7 +19,7 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 	resp := &v1.GetDirectoryResponse{Cluster: s.Name, Directory: s.dir.GetName(), Reconciled: s.Reconciled}
 	n.mu.Lock()
 	resp.Error = cmp.Or(errorText(n.checkSettings(s)), n.problem)
-	if s.Reconciled && n.isUnconfirmed(s.Sharding) {
+	if s.Reconciled && !s.IsDirectory && n.isUnconfirmed(s.Sharding) {
 		resp.Reconciled = false
 		resp.Error = cmp.Or(resp.GetError(), "it has been down, and the directory has not confirmed it: "+cmp.Or(n.refusal, "no response yet")+"; "+confirmationHint(s.Name))
 	}

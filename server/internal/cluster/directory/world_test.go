@@ -81,6 +81,8 @@ type cluster struct {
 	clockErr    error
 	unconfirmed bool
 	reverts     []string // the evidence that it has acted on
+	mayDiverge  bool     // otherwise a call of Diverged is a false alarm
+	diverged    string
 }
 
 type task struct {
@@ -252,6 +254,13 @@ func (c *cluster) Barrier(context.Context) error {
 func (c *cluster) Reverted(_ context.Context, evidence string, _ uint64) error {
 	c.reverts = append(c.reverts, evidence)
 	return nil
+}
+
+func (c *cluster) Diverged(_ context.Context, evidence string) {
+	if !c.mayDiverge {
+		c.world.t.Errorf("false alarm in %s: %s", c.name, evidence)
+	}
+	c.diverged = evidence
 }
 
 func (c *cluster) Submit(_ context.Context, command locktable.Command) (result locktable.Result, err error) {
