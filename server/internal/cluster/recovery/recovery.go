@@ -259,8 +259,8 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 		Grace: duration(table.GraceRemaining()), Blocked: blocked, BlockedFor: duration(blockedFor),
 	}
 	if report.Grace-grace >= time.Millisecond {
-		report.Warnings = append(report.Warnings, fmt.Sprintf("--grace is %v, but %v remain of an earlier recovery's grace period, "+
-			"which cannot be shortened.", grace, report.Grace))
+		report.Warnings = append(report.Warnings, fmt.Sprintf("--grace is %v, but %v remain of an earlier grace period, "+
+			"which cannot be shortened here. Once the node runs, `holdfast cluster end-grace` ends it.", grace, report.Grace))
 	}
 	if longestTTL > report.Grace {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("Sessions have TTLs of up to %v, but the grace period is %v. "+

@@ -62,7 +62,7 @@ func TestRecoverTwiceInPlace(t *testing.T) {
 	if second.Epoch <= first.Epoch || second.Grace != DefaultGrace || second.Blocked != locks || second.BlockedFor != time.Minute {
 		t.Errorf("second report: %+v", second)
 	}
-	if !strings.Contains(strings.Join(second.Warnings, " "), "cannot be shortened") {
+	if !strings.Contains(strings.Join(second.Warnings, " "), "cannot be shortened here. Once the node runs, `holdfast cluster end-grace`") {
 		t.Errorf("the warnings %q do not explain the grace period", second.Warnings)
 	}
 	if _, old, err := ReadDir(t.Context(), second.MovedTo, encryption.KeySource{}, 0); err != nil || old.NodeID != first.NodeID {

@@ -88,7 +88,7 @@ func (e *StartError) Hint() string {
 		return "to return this node to that cluster, move the data directory aside, and start it with an empty one and --join; " +
 			"for other cases, see \"If the cluster is still running\" in docs/guides/disaster-recovery.md"
 	case RolledBack:
-		return "if the other nodes have a quorum, " + rejoinHint + "; otherwise run holdfast backup restore or holdfast cluster recover; " +
+		return "if the other nodes have a quorum, " + rejoinHint + "; otherwise run holdfast backup restore, holdfast standby promote or holdfast cluster recover; " +
 			"see \"A disk was reverted\" in docs/guides/disaster-recovery.md"
 	case Unused:
 		return "if the cluster has run since then, " + rejoinHint + "; otherwise repeat the restore or recovery, and start the node within an hour"
