@@ -129,6 +129,12 @@ func TestRemovalKeepsSharedCertificate(t *testing.T) {
 	if revoked := nodes[0].server.Load().nodeKeys.Current().Revoked(); len(revoked) > 0 {
 		t.Fatalf("revoked %v", revoked)
 	}
+	onLeader(t, "a request that can only revoke reports that it did not", nodes, func(s *Server) error {
+		if err := s.members.Remove(t.Context(), "n3"); err == nil || !strings.Contains(err.Error(), "stays valid") {
+			return errors.Join(errors.New("no refusal"), err)
+		}
+		return nil
+	})
 	nodes[2].Dir = t.TempDir()
 	launch(nodes[2])
 	waitForCluster(t, nodes...)

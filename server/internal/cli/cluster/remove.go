@@ -57,7 +57,7 @@ func removeMember(ctx context.Context, env *cmdutil.Env, node string, former boo
 		return err
 	}
 	// The name may belong to a replacement by now. The leader checks the quorum again (HF-26.6).
-	return requestRemoval(ctx, env, member.GetNodeId(), node)
+	return requestRemoval(ctx, env, member.GetNodeId(), "removed "+node+" from the cluster")
 }
 
 func removeFormerMember(ctx context.Context, env *cmdutil.Env, status *holdfastv1.GetStatusResponse, node string) error {
@@ -66,10 +66,10 @@ func removeFormerMember(ctx context.Context, env *cmdutil.Env, status *holdfastv
 			return exit.Usagef("omit --former, or use the ID of the former member", "%s is a member of this cluster", node)
 		}
 	}
-	return requestRemoval(ctx, env, node, node)
+	return requestRemoval(ctx, env, node, "revoked the certificate of "+node)
 }
 
-func requestRemoval(ctx context.Context, env *cmdutil.Env, id, node string) error {
+func requestRemoval(ctx context.Context, env *cmdutil.Env, id, result string) error {
 	request := &holdfastv1.RemoveMemberRequest{NodeId: id}
 	res, err := cmdutil.Invoke(ctx, env, false, // not idempotent: a retry would not find the member
 		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RemoveMemberResponse, error) {
@@ -78,7 +78,7 @@ func requestRemoval(ctx context.Context, env *cmdutil.Env, id, node string) erro
 	if err != nil {
 		return err
 	}
-	return env.PrintResult(res, "removed %s from the cluster", output.Printable(node))
+	return env.PrintResult(res, "%s", output.Printable(result))
 }
 
 // findMember returns the member with the given ID, or else the only one with that name.

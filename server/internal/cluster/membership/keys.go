@@ -135,27 +135,36 @@ func (m *Manager) formerMember(node string) string {
 	return m.config.Keys.Current().Find(m.memberIDs(), node)
 }
 
+// revokeFormer fails if it revokes nothing, because the request has no other effect.
+func (m *Manager) revokeFormer(ctx context.Context, nodeID string, seen map[string]certstore.Key) error {
+	revoked, err := m.revoke(ctx, nodeID, seen)
+	if err != nil || revoked {
+		return err
+	}
+	return invalidFieldError("node_id", nodeID+" is not a member of this cluster, and its certificate stays valid, because a member uses it too",
+		"if the key may have leaked, rotate the CA")
+}
+
 // revoke revokes the keys of a node that has been removed. seen is a recent result of surveyKeys.
-func (m *Manager) revoke(ctx context.Context, nodeID string, seen map[string]certstore.Key) error {
+func (m *Manager) revoke(ctx context.Context, nodeID string, seen map[string]certstore.Key) (revoked bool, err error) {
 	if m.config.Keys == nil {
-		return nil
+		return false, nil
 	}
 	members := slices.DeleteFunc(m.memberIDs(), func(id string) bool { return id == nodeID })
-	var revoked bool
-	err := m.updateKeys(ctx, func(r nodekeys.Registry) nodekeys.Registry {
+	err = m.updateKeys(ctx, func(r nodekeys.Registry) nodekeys.Registry {
 		r, revoked = r.Observe(append(slices.Clone(members), nodeID), seen).Revoke(members, nodeID)
 		return r
 	})
 	switch {
 	case err != nil:
-		return invalidFieldError("node_id", nodeID+" was removed, but its certificate may still be valid: "+err.Error(),
+		return false, invalidFieldError("node_id", nodeID+" was removed, but its certificate may still be valid: "+err.Error(),
 			"run `holdfast cluster remove --former "+nodeID+"`")
 	case revoked:
 		m.log.Info("revoked the certificate of a removed member", "member", nodeID)
 	default:
 		m.log.Warn("the certificate of a removed member stays valid, because another member uses it or no leader has seen it", "member", nodeID)
 	}
-	return nil
+	return revoked, nil
 }
 
 // Readmit makes the certificate of the removed member with the given ID or name valid again.

@@ -89,7 +89,7 @@ func (m *Manager) Remove(ctx context.Context, node string) error {
 	return m.changes.exclusively(ctx, func() error {
 		seen := m.surveyKeys(ctx)
 		if former := m.formerMember(nodeID); former != "" && !m.node.Has(nodeID) {
-			return m.revoke(ctx, former, seen)
+			return m.revokeFormer(ctx, former, seen)
 		}
 		if m.IsVoter(nodeID) && m.CountVoters() > 1 {
 			minApplied := max(m.node.AppliedIndex(), maxReadyLag) - maxReadyLag
@@ -104,7 +104,8 @@ func (m *Manager) Remove(ctx context.Context, node string) error {
 		if err := m.node.Remove(ctx, nodeID); err != nil {
 			return m.toAPIError(err, nodeID)
 		}
-		return m.revoke(ctx, nodeID, seen)
+		_, err := m.revoke(ctx, nodeID, seen)
+		return err
 	})
 }
 
