@@ -181,7 +181,15 @@ func (t *Table) abort(victim *Request, steps []Step) {
 
 func (t *Table) recordDeadlock(namespace string, steps []Step, victim Index) {
 	t.Deadlocks = append(t.Deadlocks, Deadlock{t.at, t.T, namespace, steps, victim})
-	t.Deadlocks = t.Deadlocks[max(0, len(t.Deadlocks)-t.tuning.Deadlocks):]
+	if len(t.Deadlocks) > t.tuning.Deadlocks { // HF-8.5
+		counts, most := map[string]int{}, 0
+		for _, d := range t.Deadlocks {
+			counts[d.Namespace]++
+			most = max(most, counts[d.Namespace])
+		}
+		i := slices.IndexFunc(t.Deadlocks, func(d Deadlock) bool { return t.version < 3 || counts[d.Namespace] == most })
+		t.Deadlocks = slices.Concat(t.Deadlocks[:i], t.Deadlocks[i+1:])
+	}
 	t.emit(Event{Kind: "deadlock", Namespace: namespace, Result: Result{Cycle: steps}, Victim: victim})
 }
 

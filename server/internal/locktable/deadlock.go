@@ -313,11 +313,34 @@ func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
 	t.store.add(d)
 	t.reportBytes += d.bytes()
 	for t.reports.len() > maxDeadlockReports || t.reportBytes > maxReportBytes && !t.isV0() {
-		oldest := t.reports.pop()
+		oldest := t.reports.removeAt(t.reportToDiscard())
 		t.reportBytes -= oldest.bytes()
 		t.store.drop(oldest)
 	}
 	t.emit(Event{Kind: EventDeadlock, Namespace: ns.name, Cycle: steps, Victim: victim})
+}
+
+// reportToDiscard returns the position of the oldest report of the namespace that uses most of the exceeded limit, so
+// that one team's deadlocks do not displace those of the others. It never selects the newest, which has the highest seq.
+func (t *Table) reportToDiscard() (at int) {
+	if t.batchVersion < version3 {
+		return 0
+	}
+	all, used := t.reports.all(), map[string]int{}
+	t.meter.add(len(all))
+	for _, r := range all {
+		if len(all) > maxDeadlockReports {
+			used[r.namespace]++
+		} else {
+			used[r.namespace] += r.bytes()
+		}
+	}
+	for i, r := range all[:len(all)-1] {
+		if used[r.namespace] > used[all[at].namespace] {
+			at = i
+		}
+	}
+	return at
 }
 
 // markSuspect schedules a search for cycles through o (HF-8.2). An owner without a queued request

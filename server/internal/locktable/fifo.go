@@ -24,6 +24,15 @@ func (q *fifo[T]) pop() T {
 	return e
 }
 
+// removeAt removes the element at position i of all.
+func (q *fifo[T]) removeAt(i int) T {
+	all := q.all()
+	e := all[i]
+	copy(all[1:], all[:i])
+	q.pop()
+	return e
+}
+
 // restore returns popped elements to the front, in their original order.
 func (q *fifo[T]) restore(popped []T) {
 	if len(popped) > q.head {

@@ -10,12 +10,6 @@ import (
 
 // Freezes (HF-28.7). suspension.go describes how they hold a request back.
 
-// Limits on the number of freezes. An acquire scans those of its namespace.
-const (
-	MaxFreezesPerNamespace = 100
-	MaxFreezes             = 10_000
-)
-
 // FreezeView describes a frozen prefix.
 type FreezeView struct {
 	Prefix    string
@@ -98,13 +92,7 @@ func (t *Table) freeze(c *Freeze) {
 		t.store.touch(f.header())
 		f.Reason, f.Principal = view.Reason, view.Principal
 		t.succeed()
-	case len(t.freezes[c.Namespace]) >= MaxFreezesPerNamespace:
-		t.reject(QuotaExceeded)
-		t.result.Limit = MaxFreezesPerNamespace
-	case t.freezeCount >= MaxFreezes:
-		t.reject(QuotaExceeded)
-		t.result.Limit = MaxFreezes
-	default:
+	case t.checkFreezeLimits(c):
 		t.addFreeze(&frozenPrefix{FreezeView: view, namespace: strings.Clone(c.Namespace)})
 		t.succeed()
 		t.reviewAndServe(c.Namespace)

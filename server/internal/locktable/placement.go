@@ -203,7 +203,7 @@ func (t *Table) checkPlacement(p Placement, settings []byte) (imported *importPl
 	case len(settings) > 0 && p.State >= Sealed:
 		err = errors.New("a namespace that is not served cannot import settings")
 	case len(settings) > 0:
-		imported, err = t.planImport(p.Namespace, settings)
+		imported, err = t.planImport(t.batchVersion, p.Namespace, settings)
 	case p.State == Revoking: // The seal would be refused, after the holders had lost their locks.
 		_, err = t.CheckExport(p.Namespace, true)
 	case p.State == Sealed:

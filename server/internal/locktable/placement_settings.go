@@ -39,11 +39,11 @@ func (t *Table) ExportSettings(namespace string) []byte {
 
 // CheckImport returns the reason why a SetPlacement with these settings would be refused now, or nil.
 func (t *Table) CheckImport(namespace string, settings []byte) error {
-	_, err := t.planImport(namespace, settings)
+	_, err := t.planImport(t.globals.version, namespace, settings)
 	return err
 }
 
-func (t *Table) planImport(namespace string, settings []byte) (*importPlan, error) {
+func (t *Table) planImport(version uint32, namespace string, settings []byte) (*importPlan, error) {
 	d, now := newDecoder(string(settings)), t.globals.time
 	if d.Uint() != exportFormat {
 		return nil, errMalformedExport
@@ -56,11 +56,11 @@ func (t *Table) planImport(namespace string, settings []byte) (*importPlan, erro
 		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), now - d.Int()}}
 	})
 	entries := d.document()
-	if !d.Done() || !plan.isWellFormed() {
+	if !d.Done() || !plan.isWellFormed() || len(plan.freezes) > freezeCeiling(version, MaxFreezesPerNamespace) {
 		return nil, errMalformedExport
 	}
-	if n := t.freezeCount - len(t.freezes[namespace]) + len(plan.freezes); n > MaxFreezes {
-		return nil, fmt.Errorf("the cluster would have %d freezes; at most %d", n, MaxFreezes)
+	if n, limit := t.freezeCount-len(t.freezes[namespace])+len(plan.freezes), freezeCeiling(version, MaxFreezes); n > limit {
+		return nil, fmt.Errorf("the cluster would have %d freezes; at most %d", n, limit)
 	}
 	// The entries of a namespace that is Away were written for its arrival. Any others are an outdated copy.
 	document := t.admission.Policy.Document()
@@ -81,7 +81,7 @@ func (p *importPlan) isWellFormed() bool {
 			return false
 		}
 	}
-	return len(p.freezes) <= MaxFreezesPerNamespace
+	return true
 }
 
 // policyWithout returns the policy that remains when a namespace has left.

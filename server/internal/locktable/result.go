@@ -229,6 +229,7 @@ type Effects struct {
 	Events  []Event  // in order of occurrence
 	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
 	Steps   int      // the work of the batch, which is the same on all replicas (HF-12.1)
+	Version uint32   // the semantics version that is active after the batch
 
 	Grace        GraceCause // of the grace period that is running after the batch
 	ProvedRevert bool       // a command's session has shown that the table is behind its own past (HF-6.6)

@@ -203,7 +203,7 @@ func (t *Table) Apply(b Batch) Effects {
 	effects := Effects{
 		Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders,
 		Backlog: t.hasBacklog() || t.hasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.steps,
-		Grace: t.GraceCause(), ProvedRevert: t.provedRevert,
+		Grace: t.GraceCause(), ProvedRevert: t.provedRevert, Version: t.globals.version,
 	}
 	if t.admission != admissionBefore {
 		effects.Admission = t.admission

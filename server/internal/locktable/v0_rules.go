@@ -105,7 +105,7 @@ func (t *Table) setPlacementV0(c *SetPlacement) {
 	case next.State > Away || lockname.ValidateNamespace(namespace) != nil || len(c.Settings) > 0 && next.State >= Sealed:
 		err = errors.New("invalid placement")
 	case len(c.Settings) > 0:
-		imported, err = t.planImport(namespace, settings)
+		imported, err = t.planImport(t.batchVersion, namespace, settings)
 	case next.State == Sealed && !t.fitsInExportV0(namespace):
 		err = errors.New("too many tombstones")
 	case next.State == Sealed:

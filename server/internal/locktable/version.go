@@ -4,10 +4,13 @@ import "errors"
 
 // MaxSemanticsVersion is the highest semantics version that this build can apply (HF-10.7). Increase
 // it when a release adds a command or a field, or changes the effect of an existing one.
-const MaxSemanticsVersion = version2
+const MaxSemanticsVersion = version3
 
 // version2 adds BeginTerm, EndGrace and the proof of a revert (HF-6.5, HF-6.6, HF-23.10).
 const version2 = 2
+
+// version3 shares the limits on freezes and deadlock reports among tenants (HF-8.5, HF-28.7).
+const version3 = 3
 
 // initialVersion is the semantics version of a new table.
 const initialVersion = 1

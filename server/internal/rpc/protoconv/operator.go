@@ -100,10 +100,10 @@ func noSuchTombstoneError(grant locktable.GrantID) *v1.Error {
 
 func tooManyFreezesError(a Applied) *v1.Error {
 	scope := "the namespace"
-	if a.Limit == locktable.MaxFreezes {
+	if a.Limit >= locktable.MaxFreezes {
 		scope = "the cluster"
 	}
 	detail := withLimit(apierror.New(apierror.QuotaExceeded, scope, a.Limit, "freezes"), a, scope, "freezes")
-	detail.Hint = "thaw some prefixes, and freeze their common ancestor instead"
+	detail.Hint = "thaw some prefixes, and freeze their common ancestor instead; any remaining room is kept for other teams and for operators"
 	return detail
 }

@@ -1,0 +1,91 @@
+package locktable
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
+
+// newFreezeTable returns a table in which teams a, b and c may freeze their prefix in any namespace, owner all of
+// the default namespace, and sre everything.
+func newFreezeTable(t *testing.T, version uint32) *Table {
+	role := func(name, namespace, prefix string) policy.Role {
+		return policy.Role{Name: name, Subjects: []string{"token:" + name, "token:" + name + "2"},
+			Rules: []policy.Rule{{Actions: []string{"revoke"}, Namespace: namespace, Prefix: prefix}}}
+	}
+	table := newFixture(0).Table
+	for _, c := range []Command{&SetSemantics{Version: version}, &SetPolicy{Policy: policy.Document{Roles: []policy.Role{
+		role("a", "*", "a"), role("b", "*", "b"), role("c", "*", "c"), role("owner", DefaultNamespace, ""), role("sre", "*", ""),
+	}}}} {
+		if r := applyLatest(table, c); r.Outcome == Rejected {
+			t.Fatalf("%T: %+v", c, r)
+		}
+	}
+	return table
+}
+
+func applyLatest(t *Table, c Command) Result {
+	return t.Apply(Batch{Index: t.Index() + 1, Version: MaxSemanticsVersion, Commands: []Command{c}}).Results[0]
+}
+
+// freezeUntilRefused returns the number of freezes that a principal can add to a namespace.
+func freezeUntilRefused(t *testing.T, table *Table, principal, namespace, root string) (n int) {
+	for ; ; n++ {
+		r := applyLatest(table, &Freeze{Principal: "token:" + principal, Namespace: namespace, Prefix: fmt.Sprint(root, "/", principal, "-", n)})
+		if r.Outcome == Rejected {
+			if r.Rejection != QuotaExceeded {
+				t.Fatalf("%s: %+v", principal, r)
+			}
+			return n
+		}
+	}
+}
+
+// HF-28.7
+func TestTeamsLeaveFreezesForOthers(t *testing.T) {
+	senders := [][2]string{{"a", "a"}, {"a2", "a"}, {"b", "b"}, {"c", "c"}, {"owner", "x"}, {"sre", "x"}}
+	for version, want := range map[uint32][]int{version2: {100, 0, 0, 0, 0, 0}, version3: {100, 0, 34, 11, 30, 25}} {
+		table := newFreezeTable(t, version)
+		for i, s := range senders {
+			if got := freezeUntilRefused(t, table, s[0], DefaultNamespace, s[1]); got != want[i] {
+				t.Errorf("version %d: %s made %d freezes, want %d", version, s[0], got, want[i])
+			}
+		}
+		if err := newFreezeTable(t, version).CheckImport(DefaultNamespace, table.ExportSettings(DefaultNamespace)); err != nil {
+			t.Errorf("version %d: the namespace cannot move: %v", version, err)
+		}
+	}
+}
+
+// HF-28.7
+func TestTeamLeavesFreezesInOtherNamespaces(t *testing.T) {
+	table, total := newFreezeTable(t, version3), 0
+	for i := range MaxFreezes/MaxFreezesPerNamespace + 1 {
+		total += freezeUntilRefused(t, table, "a", fmt.Sprint("n", i), "a")
+	}
+	if total != MaxFreezes {
+		t.Errorf("one team made %d freezes, want %d", total, MaxFreezes)
+	}
+	for _, principal := range []string{"b", "owner", "sre"} {
+		if r := applyLatest(table, &Freeze{Principal: "token:" + principal, Namespace: DefaultNamespace, Prefix: "b/" + principal}); r.Outcome == Rejected {
+			t.Errorf("%s: %+v", principal, r)
+		}
+	}
+}
+
+// HF-8.5
+func TestDeadlocksDisplaceTheReportsOfTheirOwnNamespace(t *testing.T) {
+	for name, cycle := range map[string][]CycleStep{"count": make([]CycleStep, 2), "size": make([]CycleStep, maxCycleSteps)} {
+		for version, want := range map[uint32]int{version2: 0, version3: 1} {
+			table := newFreezeTable(t, version)
+			table.reportDeadlock(&namespace{name: "quiet"}, cycle, Index{})
+			for range maxDeadlockReports {
+				table.reportDeadlock(&namespace{name: "noisy"}, cycle, Index{})
+			}
+			if got := len(table.Deadlocks("quiet", 10)); got != want || table.reports.len() > maxDeadlockReports || table.reportBytes > maxReportBytes {
+				t.Errorf("%s, version %d: kept %d of %d reports, want %d", name, version, got, table.reports.len(), want)
+			}
+		}
+	}
+}
