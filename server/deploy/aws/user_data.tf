@@ -22,6 +22,7 @@ locals {
     tls              = { dir = "/etc/holdfast/tls" }
     encryption       = { key = local.encryption_key }
     admin            = merge({ health_listen = "${interface.private_ip}:${local.ports.health}" }, try(var.settings.admin, {}))
+    audit            = merge({ plaintext = true }, try(var.settings.audit, {})) # for the CloudWatch agent
     auth             = merge({ admin_token_file = "/etc/holdfast/admin.token" }, try(var.settings.auth, {}))
     autopilot        = merge({ min_voters = 3 }, try(var.settings.autopilot, {}))
     backup           = merge({ url = local.backup_url }, try(var.settings.backup, {}))

@@ -13,6 +13,7 @@ type Audit struct {
 	Enabled    *bool         `key:"enabled" help:"write an audit log (default: true if authentication is on)"`
 	Dir        string        `key:"dir" help:"directory of this node's audit files (default: audit in the data directory)"`
 	KeyFile    string        `key:"key_file" help:"Ed25519 private key in PEM format that signs checkpoints (default: audit.key in the data directory, which is generated)"`
+	Plaintext  bool          `key:"plaintext" help:"leave new audit records unencrypted in spite of encryption.key, so that a log shipper can read them"`
 	MaxSizeMiB int64         `key:"max_size_mib" default:"1024" help:"size in MiB above which the oldest files are deleted, for each of the three categories"`
 	MaxAge     time.Duration `key:"max_age" default:"365d" help:"age above which audit files are deleted"`
 }

@@ -31,8 +31,14 @@ func (s *Server) openAudit(dir *datadir.Dir) error {
 			return fmt.Errorf("move the replaced node's audit files aside: %w", err)
 		}
 	}
+	var encrypted *audit.Encryption
+	if keys := dir.Keyring(); keys != nil {
+		encrypted = &audit.Encryption{
+			Source: s.config.EncryptionKey, WrappingKey: func() string { return keys.Status().WrappingKey }, Plaintext: settings.Plaintext,
+		}
+	}
 	log, err := audit.Open(audit.Config{
-		Dir: settings.Directory(s.config.Dir), ClusterID: dir.ClusterID(), NodeID: dir.NodeID(), Key: key,
+		Dir: settings.Directory(s.config.Dir), ClusterID: dir.ClusterID(), NodeID: dir.NodeID(), Key: key, Encryption: encrypted,
 		AgesDir: filepath.Join(dir.Path(), datadir.AgesDir), Clock: s.clock,
 		MaxBytes: settings.MaxSizeMiB << 20, MaxAge: settings.MaxAge, Logger: s.log, OnFatal: s.fail,
 	})

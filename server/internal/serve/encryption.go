@@ -10,7 +10,7 @@ import (
 // newRotator requires the Raft node to be open.
 func (s *Server) newRotator() *keyrotation.Rotator {
 	return keyrotation.New(keyrotation.Config{
-		Node: s.node, Peers: s.peers, Key: s.config.EncryptionKey, Reencrypt: s.reencryptHistory, Logger: s.log,
+		Node: s.node, Peers: s.peers, Key: s.config.EncryptionKey, Reencrypt: s.reencrypt, Logger: s.log,
 		Barrier: func(ctx context.Context) error { return s.services.Barrier(ctx) }, // the services are created later
 		OnRotated: func() {
 			if s.backups != nil {
@@ -20,9 +20,16 @@ func (s *Server) newRotator() *keyrotation.Rotator {
 	})
 }
 
-func (s *Server) reencryptHistory(ctx context.Context, primary encryption.KeyID) error {
-	if s.history == nil {
-		return nil
+// reencrypt ends the use of old keys outside Raft. The node keeps its old data keys until it has succeeded, so
+// a crash repeats it, and no wrapping key is reported as unused too early.
+func (s *Server) reencrypt(ctx context.Context, primary encryption.KeyID) error {
+	if s.history != nil {
+		if err := s.history.Reencrypt(ctx, primary); err != nil {
+			return err
+		}
 	}
-	return s.history.Reencrypt(ctx, primary)
+	if log := s.audit.Load(); log != nil {
+		return log.RotateKeys(ctx)
+	}
+	return nil
 }

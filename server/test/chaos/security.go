@@ -162,7 +162,9 @@ func (r *round) verifyAudit() (records int, err error) {
 	for _, n := range r.cluster.Nodes {
 		dirs = append(dirs, filepath.Join(n.Dir, "audit"))
 	}
-	report, err := audit.Verify(dirs, audit.Trust{})
+	report, err := audit.Verify(dirs, audit.Trust{CipherOf: func(dir string) (encryption.Cipher, error) {
+		return audit.ReadCipher(context.Background(), dir, r.key)
+	}})
 	if err != nil {
 		return 0, err
 	}

@@ -32,7 +32,7 @@ operations on the locks that the policy selects. See docs/guides/audit.md.`,
   holdfast audit verify /var/lib/holdfast/audit --public-key audit.pub`,
 	}
 	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newAuditListCommand(env), newAuditCheckpointCommand(env), newAuditVerifyCommand(env))
+	cmd.AddCommand(newAuditListCommand(env), newAuditCheckpointCommand(env), newAuditVerifyCommand(env), newAuditExportCommand(env))
 	return cmd
 }
 

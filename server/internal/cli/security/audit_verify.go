@@ -18,6 +18,7 @@ import (
 func newAuditVerifyCommand(env *cmdutil.Env) *cobra.Command {
 	var keyFiles, checkpointFiles []string
 	var allowGaps bool
+	var key auditKeyFlag
 	cmd := &cobra.Command{
 		Use:   "verify DIR...",
 		Short: "Check audit files for tampering and gaps",
@@ -27,14 +28,18 @@ agree and that together they have the records of every committed entry. The comm
 only files, and the nodes may be running. It exits with 1 if it finds a problem or a gap.
 
 Without --public-key, it cannot detect files that were rewritten and signed with another key.
-Without --checkpoints, it cannot detect that the newest records were removed.`,
+Without --checkpoints, it cannot detect that the newest records were removed.
+Encrypted files need --encryption-key only to compare the nodes' records in full.`,
 		Example: `  holdfast audit verify /var/lib/holdfast/audit --public-key audit.pub
   holdfast audit verify n1/audit n2/audit n3/audit --public-key nodes.pub --checkpoints checkpoints.jsonl`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(_ *cobra.Command, dirs []string) error {
+		RunE: func(cmd *cobra.Command, dirs []string) error {
 			trust, err := loadAuditTrust(keyFiles, checkpointFiles)
 			if err != nil {
 				return err
+			}
+			if key.source().Enabled() {
+				trust.CipherOf = key.cipherOf(cmd.Context())
 			}
 			report, err := audit.Verify(dirs, trust)
 			if err != nil {
@@ -50,6 +55,7 @@ Without --checkpoints, it cannot detect that the newest records were removed.`,
 	flags.StringArrayVar(&keyFiles, "public-key", nil, "PEM `file` with the trusted public keys of the nodes; can be repeated")
 	flags.StringArrayVar(&checkpointFiles, "checkpoints", nil, "`file` written by 'holdfast audit checkpoint'; can be repeated")
 	flags.BoolVar(&allowGaps, "allow-gaps", false, "succeed even if the nodes received some entries only in a snapshot")
+	key.add(cmd)
 	return cmd
 }
 

@@ -38,6 +38,7 @@ type head struct {
 type chain struct {
 	*Config
 	category activity.Category
+	keys     *keyset
 	head     atomic.Pointer[head]
 	active   file // nil while a rotation is unfinished
 	dirty    bool // a failed write may have left bytes after head.size
@@ -49,17 +50,26 @@ type chain struct {
 	pruneDue bool                  // prune has left expired files for its next call
 }
 
-// seal returns a batch of the given records, which are newline-terminated members, and the head
-// that follows it. h.checkpoint supplies Index and FirstSeq.
-func (c *chain) seal(h head, records []byte, previous ledger) ([]byte, *head) {
+// sign returns a batch of the given records, which are newline-terminated members, and the head
+// that follows it. h.checkpoint supplies Version, Index and FirstSeq.
+func (c *chain) sign(h head, records []byte, previous ledger) (_ []byte, _ *head, err error) {
 	b := c.buf[:0]
 	for members := range bytes.Lines(records) {
-		b = h.appendLine(b, members[:len(members)-1])
+		members = members[:len(members)-1]
+		if h.checkpoint.Version == sealedFormat {
+			if members, err = sealRecord(c.keys.cipher, members); err != nil {
+				return nil, nil, err
+			}
+		}
+		b = h.appendLine(b, members)
 	}
 	h.checkpoint = Checkpoint{
-		Cluster: c.ClusterID, Node: c.NodeID, Category: c.category.String(), Time: now(),
+		Version: h.checkpoint.Version, Cluster: c.ClusterID, Node: c.NodeID, Category: c.category.String(), Time: now(),
 		Seq: h.seq, Hash: string(h.hash[:]), Index: h.checkpoint.Index,
-		Bytes: h.bytes + int64(len(b)), FirstSeq: h.checkpoint.FirstSeq, File: h.file, Usage: previous, Key: c.publicKey(),
+		Bytes: h.bytes + int64(len(b)), FirstSeq: h.checkpoint.FirstSeq, File: h.file, Key: c.publicKey(),
+	}
+	if err := h.checkpoint.setUsage(c.keys.cipher, previous); err != nil {
+		return nil, nil, err
 	}
 	h.checkpoint.Signature = ed25519.Sign(c.Key, h.checkpoint.message())
 	b = h.appendLine(b, []byte(checkpointPrefix+h.checkpoint.String()))
@@ -68,7 +78,7 @@ func (c *chain) seal(h head, records []byte, previous ledger) ([]byte, *head) {
 	if len(b) <= 2*c.batchBytes() { // a batch of copies is rare, and too large to keep
 		c.buf = b
 	}
-	return b, &h
+	return b, &h, nil
 }
 
 // write durably appends records that complete the Raft log up to index. After an error, the chain
@@ -86,8 +96,11 @@ func (c *chain) commit(h head, records []byte) error {
 	if err := c.rollBack(); err != nil {
 		return err
 	}
-	batch, next := c.seal(h, records, nil)
-	_, err := c.active.WriteAt(batch, h.size)
+	batch, next, err := c.sign(h, records, nil)
+	if err != nil {
+		return err
+	}
+	_, err = c.active.WriteAt(batch, h.size)
 	if err == nil {
 		err = c.active.Sync()
 	}
@@ -99,6 +112,7 @@ func (c *chain) commit(h head, records []byte) error {
 	}
 	for raw := range bytes.Lines(batch[:bytes.LastIndexByte(batch[:len(batch)-1], '\n')+1]) { // without the checkpoint
 		l, _ := parseLine(raw)
+		l.members, records, _ = bytes.Cut(records, []byte("\n")) // the line may be sealed
 		c.usage.charge(l)
 	}
 	c.head.Store(next)
@@ -116,8 +130,8 @@ func (c *chain) rollBack() error {
 	return err
 }
 
-// rotateIfDue starts a new file and applies retention if the active file is large or old enough, or if
-// retention is unfinished.
+// rotateIfDue starts a new file and applies retention if the active file is large or old enough or has another
+// format, or if retention is unfinished.
 func (c *chain) rotateIfDue() error {
 	if !c.isFull() && !c.pruneDue {
 		return nil
@@ -134,7 +148,7 @@ func (c *chain) rotateIfDue() error {
 
 func (c *chain) isFull() bool {
 	h := c.head.Load()
-	return c.active == nil || h.size >= c.fileBytes() || c.ages.Age(h.file) >= c.fileAge()
+	return c.active == nil || h.checkpoint.Version != c.keys.version() || h.size >= c.fileBytes() || c.ages.Age(h.file) >= c.fileAge()
 }
 
 func (c *chain) rotate() error {
@@ -143,8 +157,16 @@ func (c *chain) rotate() error {
 		return err
 	}
 	c.close()
-	h.file, h.size = h.seq+1, 0
-	first, next := c.seal(h, nil, c.usage.summarize(c.minAccountBytes()))
+	h.file, h.size, h.checkpoint.Version = h.seq+1, 0, c.keys.version()
+	if h.checkpoint.Version == sealedFormat {
+		if err := c.keys.store(); err != nil {
+			return err
+		}
+	}
+	first, next, err := c.sign(h, nil, c.usage.summarize(c.minAccountBytes()))
+	if err != nil {
+		return err
+	}
 	path := filePath(c.Dir, c.category, h.file)
 	if err := fsutil.WriteFileAtomic(c.Dir, filepath.Base(path), first); err != nil {
 		return err

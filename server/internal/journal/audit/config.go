@@ -33,6 +33,8 @@ type Config struct {
 	ClusterID, NodeID string
 	// Key signs checkpoints. It must be the key that signed any existing files.
 	Key ed25519.PrivateKey
+	// Encryption is nil if the node is not encrypted.
+	Encryption *Encryption
 	// MaxBytes and MaxAge limit the files of each category (default: 1 GiB and 365 days).
 	MaxBytes int64
 	MaxAge   time.Duration

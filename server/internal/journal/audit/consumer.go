@@ -9,6 +9,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
+// sealedSemantics is the semantics version from which no build that lacks sealedFormat can run a node any more.
+const sealedSemantics = 3
+
 // consumer derives records from the Raft log and appends them to the audit log.
 type consumer struct {
 	log     *Log
@@ -24,6 +27,9 @@ func NewConsumer(log *Log) journal.Consumer {
 }
 
 func (c *consumer) Applied(e *journal.Entry) {
+	if e.Effects.Version >= sealedSemantics {
+		c.log.keys.activate()
+	}
 	c.checkDate(e.Effects.Index, e.Appended.Round(0))
 	c.log.Append(e.Effects.Index, c.deriver.Derive(e.Appended, e.Commands, &e.Effects))
 }

@@ -63,6 +63,8 @@ type line struct {
 	raw, body, members []byte
 	checkpoint         *Checkpoint // nil for a record
 	copyOf             uint64      // see Record.CopyOf, which is the first member
+	sealed             []byte      // the ciphertext in base64, while members has only the envelope
+	unsealed           bool        // members has been decrypted
 }
 
 func (l line) originalSeq() uint64 { return cmp.Or(l.copyOf, l.seq) }
@@ -131,12 +133,16 @@ func parseLine(raw []byte) (line, error) {
 		if json.Unmarshal(encoded, l.checkpoint) != nil || l.checkpoint.String() != string(encoded) {
 			return line{}, errMalformed
 		}
+		return l, nil
 	}
-	return l, nil
+	l.members, l.sealed, err = cutSealed(l.members)
+	return l, err
 }
 
 // Checkpoint is a node's signed statement about one of its chains (HF-17.4).
 type Checkpoint struct {
+	// Version is the format of the file, or 0 before format 2.
+	Version  int       `json:"version,omitempty"`
 	Cluster  string    `json:"cluster"`
 	Node     string    `json:"node"`
 	Category string    `json:"category"`
@@ -153,10 +159,11 @@ type Checkpoint struct {
 	// File is the first line of the file that contains the checkpoint, and thereby its name. It is 0 in
 	// format 0, which commit 9e9b5447 writes, and which has no Usage either.
 	File uint64 `json:"file,omitempty"`
-	// Usage is set on the first line of a file, and describes the previous file.
-	Usage     map[string][]Run  `json:"usage,omitempty"`
-	Key       ed25519.PublicKey `json:"key"`
-	Signature []byte            `json:"signature,omitempty"`
+	// Usage is set on the first line of a file, and describes the previous file. Format 2 has SealedUsage instead.
+	Usage       map[string][]Run  `json:"usage,omitempty"`
+	SealedUsage []byte            `json:"sealed_usage,omitempty"`
+	Key         ed25519.PublicKey `json:"key"`
+	Signature   []byte            `json:"signature,omitempty"`
 }
 
 // String returns the checkpoint as compact JSON.

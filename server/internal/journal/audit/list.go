@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 const (
@@ -65,7 +66,7 @@ func (l *Log) List(q Query) (Page, error) {
 	}
 	c := &l.chains[q.Category]
 	h := c.head.Load()
-	s := search{Query: q, at: position{h.file, h.size, false}, budget: maxScanBytes, ages: c.ages.Ledger, now: l.config.Clock.Read().Latest()}
+	s := search{Query: q, cipher: l.keys.cipher, at: position{h.file, h.size, false}, budget: maxScanBytes, ages: c.ages.Ledger, now: l.config.Clock.Read().Latest()}
 	tokenPrefix := l.config.NodeID + "/" + q.Category.String() + "/"
 	if q.PageToken != "" {
 		rest, ok := strings.CutPrefix(q.PageToken, tokenPrefix)
@@ -94,6 +95,7 @@ func (l *Log) List(q Query) (Page, error) {
 // search is the state of one call to List.
 type search struct {
 	Query
+	cipher    encryption.Cipher
 	ages      *age.Ledger
 	now       time.Time
 	at        position
@@ -140,6 +142,9 @@ func (s *search) scan(path string) error {
 		}
 		s.at.offset -= int64(len(raw))
 		s.budget -= len(raw)
+		if raw, err = unsealText(s.cipher, raw); err != nil {
+			return fmt.Errorf("%s at byte %d: %w", info.Name(), s.at.offset, err)
+		}
 		var l struct {
 			activity.Record
 			Checkpoint *Checkpoint `json:"checkpoint"`

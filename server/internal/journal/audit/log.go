@@ -4,6 +4,7 @@ package audit
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -36,6 +37,7 @@ type Log struct {
 	config  Config
 	dir     *os.File // holds the lock on the directory
 	chains  [len(activity.Categories)]chain
+	keys    keyset
 	denials denialSet
 	metrics *metrics
 
@@ -87,16 +89,23 @@ func (l *Log) open() (err error) {
 	if l.dir, err = lockDir(l.config.Dir); err != nil {
 		return err
 	}
+	ctx := context.Background() // the keyring bounds its own calls
+	if err := l.keys.open(ctx, l.config.Dir, l.config.Encryption); err != nil {
+		return err
+	}
 	var torn [len(activity.Categories)]int64
 	for i, category := range activity.Categories {
 		c := &l.chains[i]
-		c.Config, c.category = &l.config, category
+		c.Config, c.category, c.keys = &l.config, category, &l.keys
 		if torn[i], err = c.load(); err != nil {
 			return err
 		}
 		l.queues[i].index = c.head.Load().checkpoint.Index
 	}
 	if err := removeStagedFiles(l.config.Dir); err != nil {
+		return err
+	}
+	if err := l.resumeKeys(ctx); err != nil {
 		return err
 	}
 	for i := range l.chains {
@@ -273,6 +282,7 @@ func (l *Log) closeFiles() {
 			ages.Close()
 		}
 	}
+	l.keys.close()
 	l.dir.Close()
 }
 

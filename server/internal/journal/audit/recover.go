@@ -8,7 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 // DamagedError reports audit files that a node refuses to continue. The files are unchanged.
@@ -27,7 +29,7 @@ var errMoved = errors.New("the line belongs to another file: files were renamed,
 func removeStagedFiles(dir string) error {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
-		if isStagedFile(e.Name()) {
+		if isStagedFile(e.Name()) || e.Name() == keysetFile+fsutil.TempSuffix {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, e.Name())))
 		}
 	}
@@ -53,12 +55,19 @@ func (c *chain) load() (torn int64, err error) {
 		return 0, err
 	}
 	defer f.Close()
-	size, err := h.scan(f, c.usage)
+	var cipher encryption.Cipher // keys that were just generated cannot belong to existing files
+	if c.keys.stored {
+		cipher = c.keys.cipher
+	}
+	size, err := h.scan(f, c.usage, cipher)
 	if err != nil {
 		return 0, err
 	}
 	if err := c.checkOwn(&h.checkpoint, h.file); err != nil {
 		return 0, &DamagedError{Problem{File: f.Name(), Message: err.Error()}}
+	}
+	if h.checkpoint.Version == sealedFormat && cipher == nil {
+		return 0, &DamagedError{Problem{File: f.Name(), Message: errNoKeyset.Error()}}
 	}
 	c.head.Store(h)
 	return size - h.size, nil
@@ -66,10 +75,10 @@ func (c *chain) load() (torn int64, err error) {
 
 // scan moves h to the last checkpoint in the intact part of f, adds the records up to there to usage,
 // and returns the size of f. It tolerates damage only in the last batch, because all others were synced.
-func (h *head) scan(f *os.File, usage ledger) (size int64, err error) {
+func (h *head) scan(f *os.File, usage ledger, cipher encryption.Cipher) (size int64, err error) {
 	var end link
 	batch := ledger{}
-	var damage *DamagedError
+	var damage, unreadable *DamagedError
 	number, batchEnded := 0, false
 	for raw, err := range linesForward(f) {
 		if err != nil {
@@ -91,7 +100,12 @@ func (h *head) scan(f *os.File, usage ledger) (size int64, err error) {
 		case damage != nil:
 			batchEnded = l.checkpoint != nil
 		case l.checkpoint == nil:
+			if l, err = l.unseal(cipher); err != nil && unreadable == nil {
+				unreadable = &DamagedError{Problem{File: f.Name(), Line: number, Message: err.Error()}}
+			}
 			batch.charge(l)
+		case unreadable != nil: // The batch is complete, so this is no torn write.
+			return 0, unreadable
 		default:
 			for account, runs := range batch {
 				usage[account] = append(usage[account], runs...)

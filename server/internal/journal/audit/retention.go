@@ -199,6 +199,9 @@ func (c *chain) readSigned(end *Checkpoint, record func(line)) error {
 		}
 		isFirst := at == link{}
 		l, err := at.follow(raw)
+		if err == nil {
+			l, err = l.unseal(c.keys.cipher)
+		}
 		switch {
 		case err != nil:
 			return err
@@ -236,7 +239,10 @@ func (c *chain) closedFiles(files []uint64, h *head) (closed []closedFile) {
 			if start == nil || start.Seq != f.end.Seq+1 {
 				continue
 			}
-			f.usage = start.Usage
+			var err error
+			if f.usage, err = start.usage(c.keys.cipher); err != nil {
+				continue
+			}
 			c.closed[seq] = f
 		}
 		closed = append(closed, f)

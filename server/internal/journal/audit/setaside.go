@@ -31,7 +31,7 @@ func SetAside(dir, name string) error {
 		return err
 	}
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) == ".jsonl" {
+		if filepath.Ext(e.Name()) == ".jsonl" || e.Name() == keysetFile {
 			err = errors.Join(err, os.Rename(filepath.Join(dir, e.Name()), filepath.Join(staging, e.Name())))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 // Trust is what a verifier knows independently of the files.
@@ -15,6 +16,8 @@ type Trust struct {
 	Keys []ed25519.PublicKey
 	// Checkpoints were exported earlier. The files must contain each, unless retention removed it.
 	Checkpoints []Checkpoint
+	// CipherOf returns the cipher of a directory, like ReadCipher. If it is nil, encrypted records are not decrypted.
+	CipherOf func(dir string) (encryption.Cipher, error)
 }
 
 // Range is an inclusive range of Raft indexes or sequence numbers.
@@ -93,6 +96,9 @@ func Verify(dirs []string, trust Trust) (*Report, error) {
 	if v.inherited > 0 {
 		v.Unproven = append(v.Unproven, fmt.Sprintf("entries 1-%d precede a recovery, so only the old nodes' audit logs have their records", v.inherited))
 	}
+	if v.sealed && len(dirs) > 1 {
+		v.Unproven = append(v.Unproven, "without the encryption key, the nodes' records were compared only by their time, position and action")
+	}
 	if len(trust.Keys) == 0 {
 		v.Unproven = append(v.Unproven, "without a trusted public key, anyone could have rewritten the files and signed them again")
 	}
@@ -109,6 +115,7 @@ type verifier struct {
 	nodes   map[string]string // directory by node ID
 	// inherited is the last Raft index of earlier epochs. It comes from the admin chains, which are read first.
 	inherited uint64
+	sealed    bool // some records were not decrypted
 }
 
 func (v *verifier) verifyCategory(dirs []string, category activity.Category) error {
@@ -121,7 +128,7 @@ func (v *verifier) verifyCategory(dirs []string, category activity.Category) err
 	var intact []*chainReader
 	for i, dir := range dirs {
 		r := &readers[i]
-		if err := r.open(dir, category); err != nil {
+		if err := r.open(dir, category, v.CipherOf); err != nil {
 			return err
 		}
 		err := r.verify(v.Trust)
@@ -133,7 +140,7 @@ func (v *verifier) verifyCategory(dirs []string, category activity.Category) err
 			continue
 		}
 		intact, v.Chains = append(intact, r), append(v.Chains, r.Summary)
-		v.inherited = max(v.inherited, r.inherited)
+		v.inherited, v.sealed = max(v.inherited, r.inherited), v.sealed || r.sealed
 	}
 	if p := findDisagreement(intact); p != nil {
 		v.Problems = append(v.Problems, *p)

@@ -11,10 +11,12 @@ import (
 	"iter"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
 // A running node may be in the middle of a write, or of deleting expired files. A reader waits this long
@@ -29,7 +31,9 @@ type chainReader struct {
 	Summary
 	// The files stay open and are read up to fixed sizes, so that a running node's writes and
 	// retention do not interfere.
-	files []openedFile
+	files  []openedFile
+	cipher encryption.Cipher // nil to leave records sealed
+	sealed bool              // a record was left sealed
 
 	at          Problem // location of the current line
 	first, last *Checkpoint
@@ -45,7 +49,16 @@ type openedFile struct {
 	size int64
 }
 
-func (r *chainReader) open(dir string, category activity.Category) error {
+// open reads the keys last, because a running node may add one for the records that it writes meanwhile.
+func (r *chainReader) open(dir string, category activity.Category, cipherOf func(string) (encryption.Cipher, error)) error {
+	err := r.openSettled(dir, category)
+	if err == nil && cipherOf != nil {
+		r.cipher, err = cipherOf(dir)
+	}
+	return err
+}
+
+func (r *chainReader) openSettled(dir string, category activity.Category) error {
 	r.Category, r.at.File = category.String(), dir
 	for start := time.Now(); ; time.Sleep(max(settleInterval, time.Since(start)/4)) {
 		settled, err := r.openFiles(dir, category)
@@ -104,6 +117,9 @@ func (r *chainReader) lines() iter.Seq2[line, error] {
 				if err == nil && (r.at.Line == 1 && l.seq != f.seq || l.checkpoint != nil && !l.checkpoint.belongsIn(f.seq)) {
 					err = errMoved
 				}
+				if err == nil && r.cipher != nil {
+					l, err = l.unseal(r.cipher)
+				}
 				if !yield(l, err) {
 					return
 				}
@@ -148,6 +164,12 @@ func (r *chainReader) verify(trust Trust) error {
 
 func (r *chainReader) addRecord(l line) error {
 	r.Records++
+	if l.sealed != nil && !r.sealed {
+		r.sealed = true
+		if _, err := os.Stat(filepath.Join(filepath.Dir(r.at.File), keysetFile)); err != nil {
+			return errNoKeyset
+		}
+	}
 	record, err := decodeRecord(l)
 	switch {
 	case err != nil:
@@ -172,7 +194,7 @@ func (r *chainReader) addRecord(l line) error {
 func decodeRecord(l line) (r activity.Record, err error) {
 	// Invalid UTF-8 is written as an escaped U+FFFD, which is not escaped when it is encoded again.
 	normalize := func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(`\ufffd`), []byte("\ufffd")) }
-	if json.Unmarshal(l.raw, &r) != nil {
+	if json.Unmarshal(l.text(), &r) != nil {
 		return r, errMalformed
 	}
 	if encoded := r.AppendMembers(make([]byte, 0, len(l.members))); !bytes.Equal(encoded, l.members) && !bytes.Equal(normalize(encoded), normalize(l.members)) {

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -48,6 +49,7 @@ type cursor struct {
 	ranges  []Range
 	index   uint64 // of the current record; math.MaxUint64 at the end
 	members string
+	partial bool // members is only the envelope
 }
 
 func (c *cursor) advance() *Problem {
@@ -62,10 +64,17 @@ func (c *cursor) advance() *Problem {
 			return &Problem{c.at.File, c.at.Line, err.Error()}
 		}
 		if r.Index != 0 && l.copyOf == 0 { // each node makes its own copies
-			c.index, c.members = r.Index, string(l.members)
+			c.index, c.members, c.partial = r.Index, string(l.members), l.sealed != nil
 			return nil
 		}
 	}
+}
+
+func (c *cursor) agreesWith(other *cursor) bool {
+	if c.partial || other.partial {
+		return bytes.Equal(envelopeOf([]byte(c.members)), envelopeOf([]byte(other.members)))
+	}
+	return c.members == other.members
 }
 
 func (c *cursor) covers(index uint64) bool {
@@ -116,7 +125,7 @@ func findDisagreement(chains []*chainReader) *Problem {
 				continue
 			}
 			lowest := cursors[i]
-			if (c.index == index || c.covers(index)) && c.members != lowest.members {
+			if (c.index == index || c.covers(index)) && !c.agreesWith(lowest) {
 				return &Problem{c.at.File, c.at.Line, fmt.Sprintf("nodes %s and %s disagree about entry %d: compare %s",
 					c.Node, lowest.Node, index, lowest.at.location())}
 			}

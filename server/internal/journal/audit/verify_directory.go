@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -19,6 +20,7 @@ func (v *verifier) checkEntries(dir string) error {
 		path := filepath.Join(dir, e.Name())
 		switch regular := e.Type().IsRegular(); {
 		case regular && isChainFile(e.Name()):
+		case regular && strings.TrimSuffix(e.Name(), fsutil.TempSuffix) == keysetFile:
 		case regular && isStagedFile(e.Name()) && hasNoRecords(path):
 		case e.IsDir() && e.Name() == "lost+found" && hasNoEntries(path): // dir is a mount point
 		case e.IsDir() && strings.HasPrefix(e.Name(), datadir.ReplacedPrefix): // see SetAside

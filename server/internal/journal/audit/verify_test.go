@@ -79,7 +79,7 @@ func TestVerifyDetectsEveryChangedByte(t *testing.T) {
 			check(t, err)
 			data[i] ^= 1
 			var r chainReader
-			check(t, r.open(n.Dir, activity.Locks))
+			check(t, r.open(n.Dir, activity.Locks, nil))
 			if r.verify(Trust{}) == nil {
 				t.Errorf("a change of byte %d was not detected", i)
 			}

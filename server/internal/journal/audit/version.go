@@ -7,7 +7,10 @@ import (
 
 // formatVersion is the highest format that this build reads. The checkpoints of a later format start with
 // the member "version", which format 1 omits. A file has one format, so its first line identifies it.
-const formatVersion = 1
+const formatVersion = sealedFormat
+
+// sealedFormat has encrypted records (sealed.go). Plain files are still written in format 1.
+const sealedFormat = 2
 
 // NewerFormatError reports audit files or checkpoints that a later version has written.
 type NewerFormatError struct{ Version int }

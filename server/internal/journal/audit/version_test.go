@@ -17,14 +17,14 @@ func TestNewerFormatIsRefusedByName(t *testing.T) {
 		exported, err = l.Checkpoints()
 		check(t, err)
 	})
-	const versioned = `{"version":2,"cluster"`
+	const versioned = `{"version":3,"cluster"`
 	path := n.files()[0]
 	lines := readLines(t, path)
 	last := &lines[len(lines)-1]
 	*last = strings.Replace(*last, `{"cluster"`, versioned, 1)
 	writeLines(t, path, lines...)
 
-	wantProblem(t, verify(t, nil, n), "has format 2, but this version supports up to 1")
+	wantProblem(t, verify(t, nil, n), "has format 3, but this version supports up to 2")
 	if _, err := Open(n.Config); !errors.As(err, new(*NewerFormatError)) {
 		t.Errorf("Open: got %v, want a NewerFormatError", err)
 	}

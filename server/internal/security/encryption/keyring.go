@@ -46,6 +46,11 @@ type Config struct {
 	Owner string
 	// Save atomically and durably replaces the stored keyset. Load does not call it.
 	Save func(stored []byte) error
+	// Archive is for data that cannot be rewritten, so that its keys are never retired. It removes the limit on
+	// their number, by wrapping only a key that in turn encrypts the keyset.
+	Archive bool
+	// WrappingKey, if not nil, returns the ID of the key in Source that wraps new keysets, in place of the first.
+	WrappingKey func() string
 }
 
 // Keyring is a Cipher with one primary data key, which encrypts, and any older keys that stored
@@ -126,9 +131,21 @@ func findKey(source KeySource, id string) (wrappingKey, error) {
 
 func (k *Keyring) associatedData() []byte { return []byte("holdfast keyset " + k.config.Owner) }
 
+// keysetAEAD returns what encrypts the stored keyset.
+func (k *Keyring) keysetAEAD(wrapping wrappingKey) (tink.AEADWithContext, error) {
+	if !k.config.Archive {
+		return wrapping, nil
+	}
+	return aead.NewKMSEnvelopeAEADWithContext(aead.AES256GCMKeyTemplate(), wrapping)
+}
+
 func (k *Keyring) unwrap(ctx context.Context, wrapping wrappingKey, stored storedKeyset) (*keyState, error) {
+	outer, err := k.keysetAEAD(wrapping)
+	if err != nil {
+		return nil, err
+	}
 	src := keyset.NewBinaryReader(bytes.NewReader(stored.Keyset))
-	handle, err := keyset.ReadWithContext(ctx, src, wrapping, k.associatedData())
+	handle, err := keyset.ReadWithContext(ctx, src, outer, k.associatedData())
 	if err != nil {
 		return nil, fmt.Errorf("unwrap the keyset with %s: %w", wrapping.id, err)
 	}
@@ -145,8 +162,12 @@ func (k *Keyring) update(ctx context.Context, keys *keyset.Manager, wrapping wra
 	if err != nil {
 		return err
 	}
+	outer, err := k.keysetAEAD(wrapping)
+	if err != nil {
+		return err
+	}
 	var wrapped bytes.Buffer
-	if err := handle.WriteWithContext(ctx, keyset.NewBinaryWriter(&wrapped), wrapping, k.associatedData()); err != nil {
+	if err := handle.WriteWithContext(ctx, keyset.NewBinaryWriter(&wrapped), outer, k.associatedData()); err != nil {
 		return fmt.Errorf("wrap the keyset with %s: %w", wrapping.id, err)
 	}
 	stored := storedKeyset{keysetFormat, wrapping.id, rotatedAt, wrapped.Bytes()}
@@ -171,14 +192,25 @@ func (k *Keyring) Rotate(ctx context.Context) error {
 	k.updateMu.Lock()
 	defer k.updateMu.Unlock()
 	handle := k.state.Load().handle
-	if handle.Len() >= maxDataKeys {
+	if handle.Len() >= maxDataKeys && !k.config.Archive {
 		return fmt.Errorf("the keyset has reached its limit of %d data keys; wait until the old ones are retired", maxDataKeys)
 	}
 	return k.addPrimary(ctx, keyset.NewManagerFromHandle(handle))
 }
 
-func (k *Keyring) addPrimary(ctx context.Context, keys *keyset.Manager) error {
+func (k *Keyring) nextWrappingKey() (wrappingKey, error) {
+	if k.config.WrappingKey != nil {
+		return findKey(k.config.Source, k.config.WrappingKey())
+	}
 	configured, err := k.config.Source.keys()
+	if err != nil {
+		return wrappingKey{}, err
+	}
+	return configured[0], nil
+}
+
+func (k *Keyring) addPrimary(ctx context.Context, keys *keyset.Manager) error {
+	wrapping, err := k.nextWrappingKey()
 	if err != nil {
 		return err
 	}
@@ -189,7 +221,7 @@ func (k *Keyring) addPrimary(ctx context.Context, keys *keyset.Manager) error {
 	if err := keys.SetPrimary(id); err != nil {
 		return err
 	}
-	return k.update(ctx, keys, configured[0], time.Now().UTC().Truncate(time.Second))
+	return k.update(ctx, keys, wrapping, time.Now().UTC().Truncate(time.Second))
 }
 
 // Retire permanently deletes all data keys except primary. The caller must have verified that no
