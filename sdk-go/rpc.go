@@ -46,6 +46,17 @@ func (c *RPCClient) Close() {
 	c.router.Close()
 }
 
+// At returns a client for another cluster of a sharded deployment, given the ID and the endpoints that
+// GetDirectory reports. It returns [ErrRedirectRefused] if c would not follow a redirect there (HF-11.32).
+// The new client follows no redirects, and is closed together with c.
+func (c *RPCClient) At(clusterID string, endpoints []string) (*RPCClient, error) {
+	router, err := c.router.At(clusterID, endpoints)
+	if err != nil {
+		return nil, publicError(err)
+	}
+	return &RPCClient{router: router, cancel: func() {}}, nil
+}
+
 // Nodes returns the endpoints of the cluster that the next call goes to. These are the configured
 // ones until a call is redirected. A DNS name has a node for each address, all with the same URL (HF-11.39),
 // and the first call waits up to a second for them.

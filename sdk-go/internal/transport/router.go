@@ -20,6 +20,8 @@ import (
 const (
 	lookupInterval = time.Second     // between lookups at the configured cluster
 	lookupLockName = "holdfast/home" // unlike the names that probes read, it is redirected
+
+	refusedHint = "use that cluster's endpoints, or list its https hosts in WithTrustedHosts or " + credentials.EnvTrustedHosts
 )
 
 // Target selects the cluster of each attempt. A Transport always selects its own, and a Router
@@ -93,7 +95,7 @@ func (r *Router) followLocked(from *Transport, home *v1.NamespaceHome) error {
 	}
 	return &apierror.Error{Reason: apierror.RedirectRefused,
 		Message: fmt.Sprintf("namespace %s is in cluster %s, but %v", home.GetNamespace(), home.GetCluster(), err),
-		Hint:    "use that cluster's endpoints, or list its https hosts in WithTrustedHosts or " + credentials.EnvTrustedHosts}
+		Hint:    refusedHint}
 }
 
 // resolveLocked returns the transport for the permitted endpoints of home.
@@ -133,6 +135,21 @@ func (r *Router) resolveLocked(from *Transport, home *v1.NamespaceHome) (*Transp
 	}
 	r.homes[key].raiseEpoch(&v1.ClusterRef{ClusterId: id, Epoch: epoch})
 	return r.homes[key], nil
+}
+
+// At returns a Router that starts at another cluster, which must pass the same checks as the target of a
+// redirect. It is valid until r is closed.
+func (r *Router) At(clusterID string, endpoints []string) (*Router, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.homes == nil {
+		return nil, &apierror.Error{Reason: apierror.RedirectRefused, Message: "the client is closed"}
+	}
+	t, err := r.resolveLocked(r.seed, &v1.NamespaceHome{ClusterId: clusterID, Endpoints: endpoints})
+	if err != nil {
+		return nil, &apierror.Error{Reason: apierror.RedirectRefused, Message: err.Error(), Hint: refusedHint}
+	}
+	return &Router{seed: t, current: t}, nil // without homes, it follows no redirect and closes nothing
 }
 
 // lookUp asks the configured cluster whether the namespace has left a home that is failing. It runs

@@ -35,6 +35,27 @@ func (d Document) Losses(next Document) (losses []string) {
 	return losses
 }
 
+// Differences describes how d deviates from wanted, or returns nil if both have the same effect under the same names.
+func (d Document) Differences(wanted Document) (differences []string) {
+	for _, extra := range d.Losses(wanted) {
+		differences = append(differences, "still has "+extra)
+	}
+	for _, missing := range wanted.Losses(d) {
+		differences = append(differences, "lacks "+missing)
+	}
+	for _, q := range d.Quotas {
+		if i := slices.IndexFunc(wanted.Quotas, q.SameScope); i >= 0 && wanted.Quotas[i] != q {
+			differences = append(differences, "has other limits in the quota of "+q.Scope())
+		}
+	}
+	for _, l := range d.Locks {
+		if slices.ContainsFunc(wanted.Locks, func(w LockPolicy) bool { return w.Namespace == l.Namespace && w.Prefix == l.Prefix && w != l }) {
+			differences = append(differences, "has other settings in the lock policy for "+describeLocks(l.Namespace, l.Prefix))
+		}
+	}
+	return differences
+}
+
 func (r Role) losses(next Role) (losses []string) {
 	for _, subject := range r.Subjects {
 		if !slices.Contains(next.Subjects, subject) {

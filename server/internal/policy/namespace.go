@@ -3,6 +3,8 @@ package policy
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 )
 
 // This file moves the entries of one namespace between the policies of two clusters (HF-30.7).
@@ -39,6 +41,12 @@ func (p *Policy) Extract(namespace string) (d Document) {
 	return d
 }
 
+// Within returns a copy with the entries that have an effect in a cluster that serves the given namespaces. It keeps
+// wildcards, cluster actions and the quotas of principals, and omits the roles that lose their last rule.
+func (d Document) Within(serves func(namespace string) bool) Document {
+	return d.withoutAll(func(namespace string) bool { return namespace != "" && namespace != Wildcard && !serves(namespace) })
+}
+
 // quotaFor returns the namespace's own quota, or else the default narrowed to it.
 func (d Document) quotaFor(namespace string) (quota Quota, ok bool) {
 	for _, q := range d.Quotas {
@@ -53,20 +61,24 @@ func (d Document) quotaFor(namespace string) (quota Quota, ok bool) {
 // Without returns a copy without the entries that name a namespace, and without the roles that lose their
 // last rule.
 func (d Document) Without(namespace string) Document {
+	return d.withoutAll(func(named string) bool { return named == namespace })
+}
+
+func (d Document) withoutAll(matches func(namespace string) bool) Document {
 	d = d.clone()
 	var roles []Role
 	for _, role := range d.Roles {
 		hadRules := len(role.Rules) > 0
-		role.Rules = slices.DeleteFunc(role.Rules, func(r Rule) bool { return r.Namespace == namespace })
+		role.Rules = slices.DeleteFunc(role.Rules, func(r Rule) bool { return matches(r.Namespace) })
 		if len(role.Rules) > 0 || !hadRules {
 			roles = append(roles, role)
 		}
 	}
 	return Document{
 		Roles:  roles,
-		Quotas: slices.DeleteFunc(d.Quotas, func(q Quota) bool { return q.Namespace == namespace }),
-		Audit:  slices.DeleteFunc(d.Audit, func(r AuditRule) bool { return r.Namespace == namespace }),
-		Locks:  slices.DeleteFunc(d.Locks, func(l LockPolicy) bool { return l.Namespace == namespace }),
+		Quotas: slices.DeleteFunc(d.Quotas, func(q Quota) bool { return matches(q.Namespace) }),
+		Audit:  slices.DeleteFunc(d.Audit, func(r AuditRule) bool { return matches(r.Namespace) }),
+		Locks:  slices.DeleteFunc(d.Locks, func(l LockPolicy) bool { return matches(l.Namespace) }),
 	}
 }
 
@@ -118,17 +130,33 @@ func (d *Document) addRole(namespace string, from Role) {
 // ensureRole returns a role with exactly these subjects, named NAME, or NAME-2, NAME-3 and so on if that
 // role has other subjects. Merging the subjects instead would give each side the other's access.
 func (d *Document) ensureRole(name string, subjects []string) *Role {
-	const suffixBytes = 8
-	sorted := slices.Sorted(slices.Values(subjects))
 	for n, candidate := 2, name; ; n++ {
 		i := slices.IndexFunc(d.Roles, func(r Role) bool { return r.Name == candidate })
 		if i < 0 {
 			d.Roles = append(d.Roles, Role{Name: candidate, Subjects: subjects})
 			return &d.Roles[len(d.Roles)-1]
 		}
-		if slices.Equal(sorted, slices.Sorted(slices.Values(d.Roles[i].Subjects))) {
+		if d.Roles[i].SameSubjects(Role{Subjects: subjects}) {
 			return &d.Roles[i]
 		}
-		candidate = fmt.Sprintf("%.*s-%d", MaxRoleNameBytes-suffixBytes, name, n)
+		candidate = fmt.Sprint(renamedPrefix(name), n)
 	}
+}
+
+// SameSubjects reports whether two roles have the same subjects, in any order.
+func (r Role) SameSubjects(other Role) bool {
+	return slices.Equal(slices.Sorted(slices.Values(r.Subjects)), slices.Sorted(slices.Values(other.Subjects)))
+}
+
+func renamedPrefix(name string) string {
+	const suffixBytes = 8
+	return fmt.Sprintf("%.*s-", MaxRoleNameBytes-suffixBytes, name)
+}
+
+// MayBeRenamed reports whether r could be what a move has made of the role with the given name.
+func (r Role) MayBeRenamed(name string) bool {
+	suffix, ok := strings.CutPrefix(r.Name, renamedPrefix(name))
+	n, err := strconv.Atoi(suffix)
+	return ok && err == nil && n >= 2 &&
+		!slices.ContainsFunc(r.Rules, func(rule Rule) bool { return rule.Namespace == "" || rule.Namespace == Wildcard })
 }

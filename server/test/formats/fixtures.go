@@ -129,7 +129,7 @@ func (w *writer) sharded() []Step {
 	w.bootstrap("n2", west)
 	w.do(ready)
 	w.writeFile("policy.yaml", policyYAML)
-	w.run("policy apply --yes -f policy.yaml")
+	w.run("policy apply --local --yes -f policy.yaml")
 	w.remove("policy.yaml")
 	billing, _ := w.createToken("billing", "315360000s")
 	tenant := w.openSession("tenant", "t")

@@ -45,7 +45,7 @@ func TestSlipsAreRefusedOrHarmless(t *testing.T) {
 	b.refused(directory, "namespace move billing --abort", "is not moving")
 	b.twice(target, directory, "namespace create billing --cluster c2")
 	b.refused(directory, "namespace create billing --cluster c3", "move it instead")
-	b.refused(directory, "quota set namespace billing --rate 1", "served by cluster c2")
+	b.refused(directory, "quota set namespace billing --rate 1 --local", "served by cluster c2")
 	b.cli(directory, strings.Fields(cron)...)
 	client := b.sdk("billing", directory.Endpoints())
 	held, err := client.Lock("ledger").Acquire(b.ctx())

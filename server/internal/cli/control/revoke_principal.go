@@ -47,8 +47,8 @@ command lists them and exits with 1.`,
 
 // revokePrincipal fails if anything of the principal remains afterwards.
 func revokePrincipal(ctx context.Context, env *cmdutil.Env, principal string, all bool, reason string) (err error) {
-	namespaces := []string{cmp.Or(env.Namespace, "default")}
-	scope := "namespace " + namespaces[0] + " (see --all-namespaces)"
+	namespaces := cmdutil.Namespaces{Names: []string{cmp.Or(env.Namespace, "default")}}
+	scope := "namespace " + namespaces.Names[0] + " (see --all-namespaces)"
 	if all {
 		scope = "all namespaces"
 		namespaces, err = allNamespaces(ctx, env)
@@ -56,21 +56,32 @@ func revokePrincipal(ctx context.Context, env *cmdutil.Env, principal string, al
 			return err
 		}
 	}
+	var left remaining
+	// each skips the rest of another cluster after a failure, so that it does not protect the sessions in the others.
+	failed := map[string]bool{}
+	each := func(do func(namespace string) error) error {
+		for _, namespace := range namespaces.Names {
+			home := namespaces.Homes[namespace]
+			if failed[home] {
+				continue
+			}
+			if err := do(namespace); err != nil && (home == "" || ctx.Err() != nil) {
+				return err
+			} else if err != nil {
+				failed[home] = true
+				left.add("repeat the command for the clusters that failed", "any sessions in cluster %s: %s", output.Printable(home), output.Printable(exit.From(err).Message))
+			}
+		}
+		return nil
+	}
 	var sessions []*holdfastv1.SessionInfo
-	for _, namespace := range namespaces {
-		own, err := sessionsOf(ctx, env, principal, namespace)
-		if err != nil {
-			return err
-		}
-		// With partial access, the listing omits other principals' sessions.
-		allowed, err := isAllowed(ctx, env, policy.Revoke, namespace, "")
-		if err != nil {
-			return err
-		}
-		if !allowed {
-			return exit.Errorf(exit.Denied, exit.DeniedHint, "revoking sessions requires the revoke action on the whole namespace %s", namespace)
-		}
-		sessions = append(sessions, own...)
+	byNamespace := map[string][]*holdfastv1.SessionInfo{}
+	if err := each(func(namespace string) (err error) {
+		byNamespace[namespace], err = revocableSessionsOf(ctx, env, principal, namespace)
+		sessions = append(sessions, byNamespace[namespace]...)
+		return err
+	}); err != nil {
+		return err
 	}
 	if env.Format == output.Text {
 		fmt.Fprintf(env.Stderr, "%s has %s in %s\n", output.Printable(principal), output.Pluralize(len(sessions), "session"), scope)
@@ -78,17 +89,29 @@ func revokePrincipal(ctx context.Context, env *cmdutil.Env, principal string, al
 	if err := confirmSessions(ctx, env, principal, sessions); err != nil {
 		return err
 	}
-	if err := revokeSessions(ctx, env, sessions, reason); err != nil {
+	if err := each(func(namespace string) error { return revokeSessions(ctx, env, byNamespace[namespace], reason) }); err != nil {
 		return err
 	}
-	var left remaining
-	for _, namespace := range namespaces {
+	if err := each(func(namespace string) error {
 		left.grants = nil // the IDs of different clusters can be equal
-		if err := addRemainsOf(ctx, env, &left, principal, namespace); err != nil {
-			return err
-		}
+		return addRemainsOf(ctx, env, &left, principal, namespace)
+	}); err != nil {
+		return err
 	}
 	return left.err(output.Printable(principal) + " still blocks locks")
+}
+
+func revocableSessionsOf(ctx context.Context, env *cmdutil.Env, principal, namespace string) ([]*holdfastv1.SessionInfo, error) {
+	own, err := sessionsOf(ctx, env, principal, namespace)
+	if err != nil {
+		return nil, err
+	}
+	// With partial access, the listing omits other principals' sessions.
+	allowed, err := isAllowed(ctx, env, policy.Revoke, namespace, "")
+	if !allowed {
+		return nil, cmp.Or(err, exit.Errorf(exit.Denied, exit.DeniedHint, "revoking sessions requires the revoke action on the whole namespace %s", namespace))
+	}
+	return own, nil
 }
 
 func confirmSessions(ctx context.Context, env *cmdutil.Env, principal string, sessions []*holdfastv1.SessionInfo) error {
@@ -104,16 +127,16 @@ func confirmSessions(ctx context.Context, env *cmdutil.Env, principal string, se
 }
 
 // allNamespaces is like Env.AllNamespaces, but fails instead of omitting a namespace.
-func allNamespaces(ctx context.Context, env *cmdutil.Env) (names []string, err error) {
+func allNamespaces(ctx context.Context, env *cmdutil.Env) (all cmdutil.Namespaces, err error) {
 	// Unlike ListNamespaces, this fails if the caller cannot see every namespace.
 	_, err = cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListSessionsResponse, error) {
 		return n.Sessions().ListSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: policy.Wildcard, PageSize: 1})
 	})
 	if err != nil {
-		return nil, err
+		return all, err
 	}
-	all, err := env.AllNamespaces(ctx, false)
-	return all.Names, cmp.Or(err, all.Incomplete)
+	all, err = env.AllNamespaces(ctx, false)
+	return all, cmp.Or(err, all.Incomplete)
 }
 
 func sessionsOf(ctx context.Context, env *cmdutil.Env, principal, namespace string) ([]*holdfastv1.SessionInfo, error) {

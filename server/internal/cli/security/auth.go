@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -36,27 +37,63 @@ func newAuthCommand(env *cmdutil.Env) *cobra.Command {
 }
 
 func newWhoAmICommand(env *cmdutil.Env) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "whoami",
 		Short:   "Show your principal, groups and roles",
 		Example: `  holdfast auth whoami --auth-token-file billing.token`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.WhoAmIResponse, error) {
-				return n.Auth().WhoAmI(ctx, &holdfastv1.WhoAmIRequest{})
-			})
+			d, answers, err := askAboutAccess(cmd.Context(), env, whoAmI)
 			if err != nil {
 				return err
 			}
 			if origin, ok := env.TokenOverridesCertificate(); ok {
 				fmt.Fprintf(env.Stderr, "warning: the token from %s takes precedence over the client certificate\n", origin)
 			}
-			if env.Format == output.JSON || res.GetPrincipal() == "" {
-				return env.PrintResult(res, "anonymous: authentication is disabled, so every action is allowed")
-			}
-			return printIdentity(env.Stdout, res)
+			return cmp.Or(printIdentities(env, answers), d.ReadErr())
 		},
 	}
+	env.AddLocalFlag(cmd)
+	return cmd
+}
+
+func whoAmI(ctx context.Context, n *cmdutil.Node) (*holdfastv1.WhoAmIResponse, error) {
+	return n.Auth().WhoAmI(ctx, &holdfastv1.WhoAmIRequest{})
+}
+
+// askAboutAccess asks every cluster. Most callers may not list the clusters, and must still be able to check their
+// credential, so they get the answer of one with a note.
+func askAboutAccess[T any](ctx context.Context, env *cmdutil.Env, ask func(context.Context, *cmdutil.Node) (T, error)) (*cmdutil.Deployment, []cmdutil.Answer[T], error) {
+	d, err := env.Deployment(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if d.Hidden {
+		d = &cmdutil.Deployment{Clusters: d.Clusters}
+		fmt.Fprintln(env.Stderr, "note: this covers one cluster of a sharded deployment; check a namespace in any of them with: holdfast auth can-i lock NAME --namespace NAMESPACE")
+	}
+	answers, err := cmdutil.ReadEach(d, func(c cmdutil.Cluster) (T, error) { return cmdutil.Invoke(ctx, c.Env, true, ask) })
+	return d, answers, err
+}
+
+func printIdentities(env *cmdutil.Env, answers []cmdutil.Answer[*holdfastv1.WhoAmIResponse]) error {
+	if env.Format == output.JSON {
+		return printAnswersJSON(env.Stdout, answers)
+	}
+	for i, a := range answers {
+		if i > 0 {
+			fmt.Fprintln(env.Stdout)
+		}
+		if a.Name != "" {
+			fmt.Fprintln(env.Stdout, "# cluster", output.Printable(a.Name))
+		}
+		if a.Value.GetPrincipal() == "" {
+			fmt.Fprintln(env.Stdout, "anonymous: authentication is disabled, so every action is allowed")
+		} else if err := printIdentity(env.Stdout, a.Value); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func printIdentity(w io.Writer, res *holdfastv1.WhoAmIResponse) error {
@@ -97,7 +134,8 @@ func newCanICommand(env *cmdutil.Env) *cobra.Command {
 		Long: `Print 'yes' and exit with 0 if the action is allowed, or print 'no' and exit with 1.
 
 The actions lock, read and revoke apply to NAME, or to the whole namespace if NAME is
-omitted. The actions monitor, operate, audit and admin apply to the cluster.`,
+omitted. The actions monitor, operate, audit and admin apply to the cluster. In a sharded
+deployment, the command asks every cluster about them, and lists the answers if they differ.`,
 		Example: `  holdfast auth can-i lock invoices/42 --namespace billing
   holdfast auth can-i operate --as oidc:corp:deploy --as-group group:corp:sre`,
 		Args: cobra.RangeArgs(1, 2),
@@ -127,16 +165,45 @@ omitted. The actions monitor, operate, audit and admin apply to the cluster.`,
 	}
 	cmd.Flags().StringVar(&request.Principal, "as", "", "check this `principal` instead of your own; requires the admin action")
 	cmd.Flags().StringArrayVar(&request.Groups, "as-group", nil, "`group` to assume for --as; can be repeated")
+	env.AddLocalFlag(cmd)
 	return cmd
 }
 
 func checkAccess(ctx context.Context, env *cmdutil.Env, request *holdfastv1.CheckAccessRequest) error {
-	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CheckAccessResponse, error) {
+	ask := func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CheckAccessResponse, error) {
 		return n.Auth().CheckAccess(ctx, request)
-	})
-	switch {
-	case err != nil:
+	}
+	if action, _ := policy.ParseAction(request.GetAction()); !action.IsCluster() { // the call is redirected to the home
+		res, err := cmdutil.Invoke(ctx, env, true, ask)
+		if err != nil {
+			return err
+		}
+		return printAccess(env, res)
+	}
+	d, answers, err := askAboutAccess(ctx, env, ask)
+	if err != nil {
 		return err
+	}
+	if err := d.ReadErr(); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(answers, func(a cmdutil.Answer[*holdfastv1.CheckAccessResponse]) bool {
+		return a.Value.GetAllowed() != answers[0].Value.GetAllowed()
+	}) {
+		return printAccess(env, answers[0].Value)
+	}
+	for _, a := range answers {
+		if a.Value.GetAllowed() {
+			d.Remain("%s: yes, by role %s", a.Cluster, a.Value.GetRole())
+		} else {
+			d.Remain("%s: no", a.Cluster)
+		}
+	}
+	return d.Err("the answer depends on the cluster", "to ask only the cluster at --endpoints, add --local")
+}
+
+func printAccess(env *cmdutil.Env, res *holdfastv1.CheckAccessResponse) error {
+	switch {
 	case res.GetAllowed():
 		return env.PrintResult(res, "yes")
 	case env.Format == output.JSON:

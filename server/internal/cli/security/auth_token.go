@@ -3,8 +3,11 @@ package security
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
@@ -20,6 +24,8 @@ func newTokenCommand(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
 		Short: "Create, list and revoke API tokens",
+		Long: `Create, list and revoke API tokens. In a sharded deployment, these commands cover all
+clusters. A token that is created with --local in a member works only there.`,
 		Example: `  holdfast auth token create billing --ttl 30d
   holdfast auth token list`,
 	}
@@ -32,6 +38,9 @@ func newTokenCommand(env *cmdutil.Env) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return listTokens(cmd.Context(), env) },
 	})
+	for _, sub := range cmd.Commands() {
+		env.AddLocalFlag(sub)
+	}
 	return cmd
 }
 
@@ -52,17 +61,7 @@ Clients keep their sessions and locks.`,
 				return exit.Usagef("every token expires; the maximum is 3650d", "--ttl must be positive")
 			}
 			request := &holdfastv1.CreateTokenRequest{Name: args[0], Ttl: cmdutil.OptionalDuration(ttl)}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CreateTokenResponse, error) {
-				return n.Auth().CreateToken(ctx, request)
-			})
-			if err != nil {
-				return err
-			}
-			if token := res.GetToken(); env.Format == output.Text {
-				fmt.Fprintf(env.Stderr, "created id=%s principal=token:%s expires=%s\n",
-					token.GetId(), token.GetName(), formatTimestamp(token.GetExpireTime()))
-			}
-			return env.PrintResult(res, "%s", res.GetSecret())
+			return createToken(cmd.Context(), env, request)
 		},
 	}
 	cmd.Flags().DurationVar(&ttl, "ttl", 0, "lifetime of the token (default: 90d)")
@@ -83,49 +82,166 @@ the same name. To end them now, also run 'holdfast revoke principal'.`,
 			if id, ok := authn.TokenID(args[0]); ok { // keep a pasted secret out of errors and the audit log
 				request.Id = id
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeTokenResponse, error) {
-				return n.Auth().RevokeToken(ctx, request)
-			})
-			if err != nil {
-				return err
-			}
-			return env.PrintResult(res, "revoked id=%s", request.GetId())
+			return revokeToken(cmd.Context(), env, request)
 		},
 	}
 }
 
-func listTokens(ctx context.Context, env *cmdutil.Env) error {
-	request, all := &holdfastv1.ListTokensRequest{PageSize: cmdutil.PageSize}, &holdfastv1.ListTokensResponse{}
-	for {
+// createToken creates a token in the directory cluster, which copies it to the members, and waits for those that
+// are running. The directory keeps trying the others, so nothing remains for the user to do.
+func createToken(ctx context.Context, env *cmdutil.Env, request *holdfastv1.CreateTokenRequest) error {
+	d, err := env.Deployment(ctx)
+	if err != nil {
+		return err
+	}
+	directory, ok := d.DirectoryCluster()
+	if !ok || d.Directory.GetCluster() != directory.Name {
+		return d.Err("no token was created, because the directory cluster was not reached", "for a token that works only in this cluster, add --local")
+	}
+	res, err := cmdutil.Invoke(ctx, directory.Env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CreateTokenResponse, error) {
+		return n.Auth().CreateToken(ctx, request)
+	})
+	if err != nil {
+		return err
+	}
+	token := res.GetToken()
+	if env.Format == output.Text {
+		fmt.Fprintf(env.Stderr, "created id=%s principal=token:%s expires=%s\n", token.GetId(), token.GetName(), formatTimestamp(token.GetExpireTime()))
+	}
+	if err := env.PrintResult(res, "%s", res.GetSecret()); err != nil {
+		return err
+	}
+	members := slices.DeleteFunc(d.Clusters, func(c cmdutil.Cluster) bool { return c == directory })
+	for _, a := range cmdutil.AskEach(members, func(c cmdutil.Cluster) (bool, error) {
+		ready := slices.ContainsFunc(d.Directory.GetClusters(), func(l *holdfastv1.DirectoryCluster) bool { return l.GetName() == c.Name && l.GetReady() })
+		return ready && awaitToken(ctx, c.Env, token.GetId()), nil
+	}) {
+		if !a.Value {
+			fmt.Fprintf(env.Stderr, "warning: cluster %s may not have the token yet; the directory cluster copies it once it reaches that cluster\n", output.Printable(a.Name))
+		}
+	}
+	return nil
+}
+
+// awaitToken reports whether a cluster lists a token within --timeout.
+func awaitToken(ctx context.Context, env *cmdutil.Env, id string) bool {
+	const interval = 100 * time.Millisecond
+	for start := time.Now(); time.Since(start) < env.Timeout; time.Sleep(interval) {
+		tokens, err := fetchTokens(ctx, env)
+		if err != nil || slices.ContainsFunc(tokens, func(t *holdfastv1.ApiToken) bool { return t.GetId() == id }) {
+			return err == nil
+		}
+	}
+	return false
+}
+
+// revokeToken does not wait for the directory's copy, because a member may be cut off from it or have created the token itself.
+func revokeToken(ctx context.Context, env *cmdutil.Env, request *holdfastv1.RevokeTokenRequest) error {
+	d, err := env.Deployment(ctx)
+	if err != nil {
+		return err
+	}
+	answers := cmdutil.AskEach(d.Clusters, func(c cmdutil.Cluster) (*holdfastv1.RevokeTokenResponse, error) {
+		return cmdutil.Invoke(ctx, c.Env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeTokenResponse, error) {
+			return n.Auth().RevokeToken(ctx, request)
+		})
+	})
+	if len(answers) == 1 && answers[0].Err != nil && d.Directory == nil {
+		return answers[0].Err
+	}
+	revoked := false
+	for _, a := range answers {
+		switch {
+		case a.Err == nil:
+			revoked = true
+		case apierror.Detail(a.Err).GetField() == "id": // the cluster does not know it
+		case isUnauthenticated(a.Err) && env.UsesToken(ctx, request.GetId()): // the directory was faster
+		default:
+			d.Fail(a.Cluster, a.Err)
+		}
+	}
+	remaining := d.Err("the token may still work in", "the directory cluster passes its revocations on to the members that it reaches; repeat the command to confirm")
+	if !revoked {
+		return cmp.Or(remaining, answers[0].Err)
+	}
+	return cmp.Or(env.PrintResult(&holdfastv1.RevokeTokenResponse{}, "revoked id=%s", request.GetId()), remaining)
+}
+
+func isUnauthenticated(err error) bool {
+	return apierror.Detail(err).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_UNAUTHENTICATED
+}
+
+func fetchTokens(ctx context.Context, env *cmdutil.Env) (tokens []*holdfastv1.ApiToken, err error) {
+	for request := (&holdfastv1.ListTokensRequest{PageSize: cmdutil.PageSize}); ; {
 		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListTokensResponse, error) {
 			return n.Auth().ListTokens(ctx, request)
 		})
-		if err != nil {
-			return err
-		}
-		all.Tokens = append(all.Tokens, page.GetTokens()...)
-		request.PageToken = page.GetNextPageToken()
-		if request.PageToken == "" {
-			break
+		tokens, request.PageToken = append(tokens, page.GetTokens()...), page.GetNextPageToken()
+		if err != nil || request.PageToken == "" {
+			return tokens, err
 		}
 	}
-	if env.Format == output.JSON {
+}
+
+func listTokens(ctx context.Context, env *cmdutil.Env) error {
+	d, err := env.Deployment(ctx)
+	if err != nil {
+		return err
+	}
+	answers, err := cmdutil.ReadEach(d, func(c cmdutil.Cluster) ([]*holdfastv1.ApiToken, error) { return fetchTokens(ctx, c.Env) })
+	if err != nil {
+		return err
+	}
+	byID, clusters := map[string]*holdfastv1.ApiToken{}, map[string][]string{}
+	for _, a := range answers {
+		for _, token := range a.Value {
+			if byID[token.GetId()] == nil || a.Name == d.Directory.GetDirectory() { // a copy lacks the creator
+				byID[token.GetId()] = token
+			}
+			clusters[token.GetId()] = append(clusters[token.GetId()], a.Name)
+		}
+	}
+	all := &holdfastv1.ListTokensResponse{}
+	for _, id := range slices.Sorted(maps.Keys(byID)) {
+		all.Tokens = append(all.Tokens, byID[id])
+	}
+	if d.Directory == nil {
+		clusters = nil
+	}
+	return cmp.Or(printTokens(env, all, clusters), d.ReadErr())
+}
+
+// printTokens also prints the clusters that have each token, by its ID, unless that map is nil.
+func printTokens(env *cmdutil.Env, all *holdfastv1.ListTokensResponse, clusters map[string][]string) error {
+	switch {
+	case env.Format == output.JSON && clusters == nil:
 		return output.PrintJSON(env.Stdout, all)
-	}
-	if len(all.GetTokens()) == 0 {
+	case env.Format == output.JSON:
+		fields, err := jsonFields(all)
+		fields["clusters"] = clusters
+		return cmp.Or(err, json.NewEncoder(env.Stdout).Encode(fields))
+	case len(all.GetTokens()) == 0:
 		fmt.Fprintln(env.Stderr, "no tokens")
 		return nil
 	}
 	slices.SortFunc(all.GetTokens(), func(x, y *holdfastv1.ApiToken) int {
 		return cmp.Or(cmp.Compare(x.GetName(), y.GetName()), x.GetCreateTime().AsTime().Compare(y.GetCreateTime().AsTime()))
 	})
-	t := output.NewTable(env.Stdout, "ID", "PRINCIPAL", "CREATED", "CREATED BY", "EXPIRES")
+	header := []string{"ID", "PRINCIPAL", "CREATED", "CREATED BY", "EXPIRES"}
+	if clusters != nil {
+		header = append(header, "CLUSTERS")
+	}
+	t := output.NewTable(env.Stdout, header...)
 	for _, token := range all.GetTokens() {
 		expires := formatTimestamp(token.GetExpireTime())
 		if token.GetExpireTime().AsTime().Before(time.Now()) {
 			expires += " (expired)"
 		}
-		t.Row(token.GetId(), "token:"+token.GetName(), formatTimestamp(token.GetCreateTime()), token.GetCreatedBy(), expires)
+		cells := []string{
+			token.GetId(), "token:" + token.GetName(), formatTimestamp(token.GetCreateTime()), token.GetCreatedBy(), expires,
+			strings.Join(clusters[token.GetId()], ","),
+		}
+		t.Row(cells[:len(header)]...)
 	}
 	return t.Flush()
 }

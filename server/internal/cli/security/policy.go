@@ -1,16 +1,15 @@
 package security
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
-	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
-	"github.com/holdfast-dev/holdfast/server/internal/policy/policyfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 )
@@ -46,41 +45,35 @@ To change one entry, use 'holdfast role' or 'holdfast quota'.`,
 func newPolicyGetCommand(env *cmdutil.Env) *cobra.Command {
 	var previous bool
 	cmd := &cobra.Command{
-		Use:     "get",
-		Short:   "Print the policy in a form that 'apply' accepts",
+		Use:   "get",
+		Short: "Print the policy in a form that 'apply' accepts",
+		Long: `Print the policy in a form that 'apply' accepts. In a sharded deployment, the policies of the
+other clusters follow as comments.`,
 		Example: `  holdfast policy get > policy.yaml`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := getPolicy(cmd.Context(), env)
-			switch {
-			case err != nil:
+			d, policies, err := readPolicies(cmd.Context(), env)
+			if err != nil {
 				return err
-			case !previous:
-				return printPolicy(env, res.GetPolicy(), res.GetRevision())
-			case res.GetPrevious() == nil:
+			}
+			if previous && policies[0].Value.GetPrevious() == nil {
 				return errNoPreviousPolicy
 			}
-			return printPolicy(env, res.GetPrevious(), res.GetRevision())
+			for i, p := range policies {
+				policies[i] = withPolicy(p, p.Value.GetPolicy())
+				if previous {
+					policies[i] = withPolicy(p, p.Value.GetPrevious())
+				}
+			}
+			return cmp.Or(printPolicies(env, policies, true), d.ReadErr())
 		},
 	}
 	cmd.Flags().BoolVar(&previous, "previous", false, "print the policy that the last change replaced")
+	env.AddLocalFlag(cmd)
 	return cmd
 }
 
 var errNoPreviousPolicy = exit.Errorf(exit.Failed, "check --endpoints", "the policy of this cluster has never been changed")
-
-// printPolicy prints all or part of a policy. revision is always the current one.
-func printPolicy(env *cmdutil.Env, p *holdfastv1.Policy, revision uint64) error {
-	if env.Format == output.JSON {
-		return output.PrintJSON(env.Stdout, &holdfastv1.GetPolicyResponse{Policy: p, Revision: revision})
-	}
-	text, err := policyfile.Format(p)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(env.Stdout, "# revision %d\n%s", revision, text)
-	return err
-}
 
 func newPolicyRollbackCommand(env *cmdutil.Env) *cobra.Command {
 	var dryRun bool
@@ -91,22 +84,15 @@ func newPolicyRollbackCommand(env *cmdutil.Env) *cobra.Command {
 keeps that one policy. The entries of namespaces that have moved since then are not affected.
 
 A second rollback is refused, because it would bring back the change that the first one has
-undone. If the change took away your own access, use the admin token.`,
+undone. If the change took away your own access, use the admin token.
+
+In a sharded deployment, each cluster has its own last change. If another one has a change
+to undo, the command requires --local.`,
 		Example: `  holdfast policy rollback --dry-run
   holdfast policy rollback`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			current, err := getPolicy(cmd.Context(), env)
-			switch {
-			case err != nil:
-			case current.GetPrevious() == nil:
-				return errNoPreviousPolicy
-			case current.GetRolledBack():
-				return exit.Errorf(exit.Failed, "nothing was changed; to undo the rollback, apply the output of: holdfast policy get --previous",
-					"the last change has already been rolled back, and no older policy is kept")
-			default:
-				err = applyPolicy(cmd.Context(), env, current, &holdfastv1.SetPolicyRequest{Policy: current.GetPrevious(), Rollback: true}, dryRun)
-			}
+			err := rollBack(cmd.Context(), env, dryRun)
 			if cmdutil.IsDenied(err) {
 				return exit.Errorf(exit.Denied, "if the change took away your access, use the admin token or a subject in auth.admins", "%s", exit.From(err).Message)
 			}
@@ -117,10 +103,30 @@ undone. If the change took away your own access, use the admin token.`,
 	return cmd
 }
 
-func getPolicy(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetPolicyResponse, error) {
-	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetPolicyResponse, error) {
-		return n.Auth().GetPolicy(ctx, &holdfastv1.GetPolicyRequest{})
-	})
+func rollBack(ctx context.Context, env *cmdutil.Env, dryRun bool) error {
+	d, policies, err := readPolicies(ctx, env)
+	if err != nil {
+		return err
+	}
+	// Nothing orders the changes of different clusters, so the last one here may not be the one that is meant.
+	for _, other := range policies[1:] {
+		if other.Value.GetPrevious() != nil && !other.Value.GetRolledBack() && !proto.Equal(other.Value.GetPrevious(), other.Value.GetPolicy()) {
+			d.Remain("%s has a last change of its own", other.Cluster)
+		}
+	}
+	if err := d.Err("nothing was rolled back, because the last change may concern other clusters",
+		"run 'holdfast policy rollback --local --dry-run' at each cluster, and repeat it without --dry-run where it undoes your change"); err != nil {
+		return err
+	}
+	current := policies[0]
+	switch {
+	case current.Value.GetPrevious() == nil:
+		return errNoPreviousPolicy
+	case current.Value.GetRolledBack():
+		return exit.Errorf(exit.Failed, "nothing was changed; to undo the rollback, apply the output of: holdfast policy get --previous",
+			"the last change has already been rolled back, and no older policy is kept")
+	}
+	return applyChanges(ctx, env, d, dryRun, []*change{{current: current, desired: current.Value.GetPrevious(), rollback: true}})
 }
 
 func newPolicyCheckCommand(env *cmdutil.Env) *cobra.Command {
@@ -162,7 +168,11 @@ Removing a role, a quota or a rule, or taking a subject or an action from a role
 confirmation. If the policy changes in the meantime, the command fails.
 
 To avoid overwriting someone else's change, pass the revision that 'get' or --dry-run
-printed to --expected-revision.`,
+printed to --expected-revision.
+
+In a sharded deployment, the command replaces the policy of the cluster at --endpoints. It
+then lists where the other clusters differ from the file, and exits with 1 if they do. For
+a file that describes only one cluster, pass --local.`,
 		Example: `  holdfast policy apply -f policy.yaml --dry-run
   holdfast policy apply -f policy.yaml --expected-revision 7`,
 		Args: cobra.NoArgs,
@@ -171,15 +181,21 @@ printed to --expected-revision.`,
 			if err != nil {
 				return err
 			}
-			current, err := getPolicy(cmd.Context(), env)
+			d, policies, err := readPolicies(cmd.Context(), env)
 			if err != nil {
 				return err
 			}
+			current := policies[0].Value
 			if cmd.Flags().Changed("expected-revision") && current.GetRevision() != revision {
 				return exit.Errorf(exit.Failed, "review the current policy with: holdfast policy get",
 					"the policy is at revision %d, not %d", current.GetRevision(), revision)
 			}
-			return applyPolicy(cmd.Context(), env, current, &holdfastv1.SetPolicyRequest{Policy: desired}, dryRun)
+			if err := applyChanges(cmd.Context(), env, d, dryRun, []*change{{current: policies[0], desired: desired}}); err != nil {
+				return err
+			}
+			listDifferences(d, policies[1:], desired)
+			return d.Err("the file is not in force in every cluster",
+				"change the other clusters with 'holdfast role', 'holdfast quota' or their own 'policy apply --local'; if the file describes only this one, add --local")
 		},
 	}
 	file.addFlags(cmd)

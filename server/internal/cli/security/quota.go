@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 )
 
 func newQuotaCommand(env *cmdutil.Env) *cobra.Command {
@@ -19,7 +18,10 @@ func newQuotaCommand(env *cmdutil.Env) *cobra.Command {
 		Short: "Show or change one quota of the policy",
 		Long: `A quota limits a namespace or a principal. The name '*' stands for each one that has no quota
 of its own. These commands leave the rest of the policy as it is, even if someone else changes
-it at the same time. 'holdfast policy rollback' undoes the last change.`,
+it at the same time. 'holdfast policy rollback' undoes the last change.
+
+In a sharded deployment, the quota of a namespace is in the cluster that serves it. Every
+cluster gets the other quotas, and enforces them separately.`,
 		Example: `  holdfast quota set namespace crawler --rate 500 --max-sessions 100
   holdfast quota get principal token:billing`,
 	}
@@ -49,7 +51,7 @@ func findQuota(d *policy.Document, scope policy.Quota) (int, error) {
 }
 
 func newQuotaGetCommand(env *cmdutil.Env) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "get [namespace NAME | principal NAME]", Aliases: []string{"list", "ls"}, Short: "Print one quota, or all of them",
 		Example: `  holdfast quota get namespace crawler`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,21 +62,21 @@ func newQuotaGetCommand(env *cmdutil.Env) *cobra.Command {
 			if err := requireHome(cmd.Context(), env, scope.Namespace); err != nil {
 				return err
 			}
-			res, err := getPolicy(cmd.Context(), env)
-			if err != nil {
-				return err
-			}
-			d := policy.Document{Quotas: policyproto.FromProto(res.GetPolicy()).Quotas}
-			if len(args) > 0 {
-				i, err := findQuota(&d, scope)
-				if err != nil {
-					return err
+			return printEntries(cmd.Context(), env, func(d draft) (policy.Document, error) {
+				effective := policy.Document{Quotas: d.Quotas}.Within(d.serves)
+				if len(args) == 0 {
+					return effective, nil
 				}
-				d.Quotas = d.Quotas[i : i+1]
-			}
-			return printPolicy(env, policyproto.ToProto(d), res.GetRevision())
+				i, err := findQuota(&effective, scope)
+				if err == nil {
+					effective.Quotas = effective.Quotas[i : i+1]
+				}
+				return effective, err
+			})
 		},
 	}
+	env.AddLocalFlag(cmd)
+	return cmd
 }
 
 // quotaLimits are the flags of `quota set`.
@@ -121,13 +123,18 @@ limit. A new quota starts with the limits of '*', because it takes their place.`
 			if err := requireHome(cmd.Context(), env, scope.Namespace); err != nil {
 				return err
 			}
-			return editPolicy(cmd.Context(), env, dryRun, func(d *policy.Document) error {
-				i := slices.IndexFunc(d.Quotas, scope.SameScope)
-				if i < 0 {
-					i, d.Quotas = len(d.Quotas), append(d.Quotas, withDefaultLimits(d, scope))
-				}
-				for _, edit := range edits {
-					edit(&d.Quotas[i])
+			return editPolicies(cmd.Context(), env, dryRun, func(_ *cmdutil.Deployment, drafts []draft) error {
+				for _, d := range drafts {
+					if scope.Namespace != "" && scope.Namespace != policy.Wildcard && !d.serves(scope.Namespace) {
+						continue
+					}
+					i := slices.IndexFunc(d.Quotas, scope.SameScope)
+					if i < 0 {
+						i, d.Quotas = len(d.Quotas), append(d.Quotas, withDefaultLimits(d.Document, scope))
+					}
+					for _, edit := range edits {
+						edit(&d.Quotas[i])
+					}
 				}
 				return nil
 			})
@@ -169,12 +176,14 @@ func newQuotaDeleteCommand(env *cmdutil.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return editPolicy(cmd.Context(), env, dryRun, func(d *policy.Document) error {
-				i, err := findQuota(d, scope)
-				if err == nil {
-					d.Quotas = slices.Delete(d.Quotas, i, i+1)
-				}
-				return err
+			return editPolicies(cmd.Context(), env, dryRun, func(_ *cmdutil.Deployment, drafts []draft) error {
+				return deleteEverywhere(drafts, func(d *policy.Document) error {
+					i, err := findQuota(d, scope)
+					if err == nil {
+						d.Quotas = slices.Delete(d.Quotas, i, i+1)
+					}
+					return err
+				})
 			})
 		},
 	}

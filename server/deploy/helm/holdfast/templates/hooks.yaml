@@ -63,6 +63,7 @@ spec:
             - policy
             {{- if .Values.policy }}
             - apply
+            - --local
             - --file=/etc/holdfast/setup/policy.yaml
             - --yes
             {{- else }}

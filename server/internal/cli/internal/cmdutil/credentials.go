@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"context"
 	"io"
 	"os"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
 const envTokenCommand = "HOLDFAST_AUTH_TOKEN_COMMAND"
@@ -101,6 +103,16 @@ func (f *authFlags) close() {
 // origin is the flag or variable that provided the token.
 func (env *Env) TokenOverridesCertificate() (origin string, ok bool) {
 	return env.auth.origin, env.auth.origin != "" && env.tls.certFile != ""
+}
+
+// UsesToken reports whether the calls so far were made with the API token that has this ID.
+func (env *Env) UsesToken(ctx context.Context, id string) bool {
+	if env.auth.source == nil {
+		return false
+	}
+	token, err := env.auth.source.Token(ctx)
+	own, ok := authn.TokenID(token)
+	return err == nil && ok && own == id
 }
 
 // improveAuthHint tells the user which credential was rejected, which the server cannot know.

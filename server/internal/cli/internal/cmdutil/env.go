@@ -31,6 +31,7 @@ type Env struct {
 	Timeout   time.Duration
 	Namespace string // empty for the default namespace
 	Yes       bool   // see Confirm
+	Local     bool   // see Deployment
 
 	Stdin  io.Reader
 	Stdout io.Writer
