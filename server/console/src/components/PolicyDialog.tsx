@@ -6,6 +6,7 @@ import { Fragment, type ReactNode, useEffect, useRef, useState } from "react";
 import { isRevisionConflict } from "@/api/errors";
 import { queryClient } from "@/api/queries";
 import { call } from "@/api/transport";
+import { lastChange, reachOf } from "@/lib/clusters";
 import { announce } from "@/shell/Toast";
 import { ErrorNotice, Loading, Notice } from "./states";
 
@@ -63,7 +64,8 @@ export function PolicyForm({ base, edit, remove, preview, children }: FormProps)
   const [change, setChange] = useState<{ policy: Policy; expectedRevision: bigint }>();
   const save = useMutation({
     mutationFn: (request: typeof change & {}) => call(AuthService.method.setPolicy, request),
-    onSuccess: ({ revision }) => {
+    onSuccess: ({ revision }, { policy }) => {
+      lastChange.set(reachOf(base.policy, policy));
       base.close();
       announce(`The policy is at revision ${revision}.`);
       void queryClient.invalidateQueries();

@@ -7,6 +7,7 @@ import { Refresh, usePage, useRead } from "@/api/queries";
 import { Clipped } from "@/components/cells";
 import { actionColumn, type Column, DataTable, Pager } from "@/components/DataTable";
 import { Page, Panel, Tag } from "@/components/layout";
+import { OtherClusters } from "@/components/OtherClusters";
 import { Empty, Loaded } from "@/components/states";
 import { formatBytes, formatCount, formatDuration, NONE } from "@/lib/format";
 import { LIMITS, limitOf, type QuotaSubject } from "@/lib/quotas";
@@ -76,6 +77,7 @@ export function QuotasPage() {
   const [editing, setEditing] = useState<QuotaSubject | "new">();
   return (
     <Page title="Quotas" description="A request must fit the quotas of both its namespace and its principal.">
+      <OtherClusters page="quotas" />
       <Panel title="Usage">
         <Loaded read={usage}>
           {({ rows }) => <DataTable rows={rows} columns={usageColumns} empty={<Empty title="Nothing is in use" />} />}

@@ -6,6 +6,7 @@ import { Refresh, useRead } from "@/api/queries";
 import { Wrapped } from "@/components/cells";
 import { actionColumn, DataTable } from "@/components/DataTable";
 import { Page, Panel, Properties } from "@/components/layout";
+import { OtherClusters } from "@/components/OtherClusters";
 import { Rules } from "@/components/Rules";
 import { AuthenticationOff, Empty, Loaded } from "@/components/states";
 import { formatTime, printable } from "@/lib/format";
@@ -14,6 +15,7 @@ import { RoleDialog } from "./RoleDialog";
 export function RolesPage() {
   return (
     <Page title="Roles" description="Who may do what in this cluster.">
+      <OtherClusters page="roles" />
       <YourAccess />
       <Policy />
     </Page>

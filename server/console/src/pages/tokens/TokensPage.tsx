@@ -10,7 +10,9 @@ import { Control } from "@/components/Controls";
 import { Clipped } from "@/components/cells";
 import { actionColumn, type Column, DataTable, Pager } from "@/components/DataTable";
 import { Page, Tag } from "@/components/layout";
+import { OtherClusters } from "@/components/OtherClusters";
 import { AuthenticationOff, Empty, Loaded, Notice, ReadTimeContext } from "@/components/states";
+import { lastChange } from "@/lib/clusters";
 import { formatDuration, formatTime } from "@/lib/format";
 import { CreateToken } from "./CreateToken";
 
@@ -41,6 +43,7 @@ export function TokensPage() {
       actions={mayEdit && <CreateToken />}
     >
       {identity?.method === "none" && <AuthenticationOff />}
+      <OtherClusters page="tokens" />
       <div className="card">
         <Loaded read={read}>
           {({ rows }) => (
@@ -73,7 +76,7 @@ function RevokeToken({ token: { id, name } }: { token: ApiToken }) {
       label="Revoke"
       danger
       done="The token was revoked."
-      run={() => call(AuthService.method.revokeToken, { id })}
+      run={() => call(AuthService.method.revokeToken, { id }).then(() => lastChange.set({ token: true }))}
     >
       <Text className="wrap">
         Token <span className="mono">{id}</span> of <strong>token:{name}</strong> stops working at once, and cannot be
