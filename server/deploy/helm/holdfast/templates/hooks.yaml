@@ -63,12 +63,12 @@ spec:
             - policy
             {{- if .Values.policy }}
             - apply
-            - --local
             - --file=/etc/holdfast/setup/policy.yaml
             - --yes
             {{- else }}
             - get
             {{- end }}
+            - --local
             - --endpoints=https://{{ include "holdfast.clientHost" . }}:7480
             - --cacert=/etc/holdfast/setup/ca.crt
             - --auth-token-file=/etc/holdfast/setup/token
