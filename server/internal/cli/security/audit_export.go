@@ -18,7 +18,7 @@ import (
 type auditKeyFlag struct{ location string }
 
 func (f *auditKeyFlag) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.location, "encryption-key", "", "key `file` or KMS URI that decrypts the records (env: HOLDFAST_ENCRYPTION_KEY)")
+	cmd.Flags().StringVar(&f.location, "encryption-key", "", "key file or awskms:// URI that decrypts the records (env: HOLDFAST_ENCRYPTION_KEY)")
 }
 
 func (f *auditKeyFlag) source() encryption.KeySource {
