@@ -84,10 +84,13 @@ function ancestors(name: string): string[] {
   return found;
 }
 
+/** Such as `[object Object]`, also after `escapeSegment`. */
+const DEFAULT_TEXT = /\[object [A-Z]\w*\]|%5Bobject%20[A-Z]\w*%5D/;
+
 /** Throws `INVALID_ARGUMENT` for a name with an object's default text, which all such objects share (HF-11.36). */
 export function checkNames(claims: readonly Claim[]): void {
   for (const { name } of claims) {
-    if (!/\[object [A-Z]\w*\]/.test(name)) continue;
+    if (!DEFAULT_TEXT.test(name)) continue;
     const hint = "build it from a value that identifies the object, such as its ID, and await a promise first";
     throw invalidArgument("name", `${JSON.stringify(name)} contains an object's default text: ${hint}`, { hint });
   }

@@ -6,6 +6,7 @@
  */
 import type { Client } from "./api/client.js";
 import type { Handle } from "./api/interfaces.js";
+import { checkEagerFunction, checkEagerResult } from "./api/lazy.js";
 import { HoldfastError } from "./errors.js";
 import { escapeSegment } from "./names.js";
 import { onAbort, sleep } from "./platform/abort.js";
@@ -90,7 +91,8 @@ export class LockManager {
    * @throws `TypeError` or `NotSupportedError` for invalid arguments, and the signal's reason if it cancels the wait.
    * @throws `AbortError` as soon as the lock is stolen or lost, with the `LostError` as its `cause`. The callback
    * keeps running.
-   * @throws `HoldfastError` if the cluster is unreachable, or rejects or suspends the request (HF-4.14).
+   * @throws `HoldfastError` if the cluster is unreachable, or rejects or suspends the request (HF-4.14), and for
+   * a callback whose work would run after the release (HF-11.36).
    */
   request<T>(name: string, callback: (lock: Lock) => T): Promise<Awaited<T>>;
   request<T>(
@@ -105,6 +107,7 @@ export class LockManager {
       (lock: Lock | null) => unknown,
     ];
     if (typeof callback !== "function") throw new TypeError("callback: expected a function");
+    checkEagerFunction(callback);
     const request = parseRequest(String(name), options);
     const { signal } = options;
     signal?.throwIfAborted();
@@ -158,7 +161,7 @@ export class LockManager {
       await lock.mode(mode).using((handle) => {
         this.#dequeue(request);
         signal.throwIfAborted();
-        outcome = untilLost(handle, () => callback(Object.freeze({ name, mode, handle })));
+        outcome = untilLost(handle, () => callback(Object.freeze({ name, mode, handle }))).then(checkEagerResult);
         return outcome;
       });
     } catch (e) {

@@ -34,6 +34,17 @@ test("clients exclude each other if they use the same prefix", async () => {
   });
 });
 
+test("HF-11.36: lazy work and an object as the name are refused", async () => {
+  function* rows(): Generator<number> {
+    yield 1;
+  }
+  for (const callback of [rows, () => rows()]) {
+    await assert.rejects(locks.request("lazy", callback), { reason: "INVALID_ARGUMENT", field: "fn" });
+  }
+  assert.ok(await locks.request("lazy", { ifAvailable: true }, Boolean));
+  await assert.rejects(locks.request({} as string, Boolean), { reason: "INVALID_ARGUMENT", field: "name" });
+});
+
 test("a request stays behind an earlier one that is slow to reach the server", async (t) => {
   const slow = client.lock("web-locks/order");
   const using = async (fn: () => unknown): Promise<unknown> => {

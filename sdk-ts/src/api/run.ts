@@ -54,7 +54,7 @@ async function runOnce<T>(
   const owner = new OwnerImpl(core, attempt.identity, [], [], attempt);
   let result: T;
   try {
-    result = checkEagerResult(await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner)));
+    result = await checkEagerResult(await enter(core, { handle: undefined, attempt, outer, ended: false }, () => fn(owner)));
   } catch (e) {
     await Promise.all(end(attempt).map((handle) => core.releaseQuietly(handle)));
     throw e;

@@ -108,7 +108,7 @@ export async function withLock<T>(
   let result: T;
   try {
     handle.check();
-    result = checkEagerResult(await enter(core, scope, () => fn(handle)));
+    result = await checkEagerResult(await enter(core, scope, () => fn(handle)));
   } catch (e) {
     await core.releaseQuietly(handle);
     throw e;

@@ -1,7 +1,8 @@
 /** Runs hooks when a Node process or worker thread has nothing left to do. All clients share one listener. */
+import { unmocked } from "./timers.js";
 
 /** `setImmediate` as it was before any test mocked it. */
-export const defer: (fn: () => void) => void = setImmediate;
+export const defer: (fn: () => void) => void = unmocked("setImmediate");
 
 const hooks = new Set<() => void>();
 let deferred = false;

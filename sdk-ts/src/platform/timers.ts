@@ -9,17 +9,32 @@
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /**
- * The timers and clocks as they were when the SDK was loaded. A test that mocks them must neither stop the client's
+ * Returns a global, or the original if a test has already replaced it. Jest, Vitest and Sinon share one library of
+ * fake timers, which gives each fake a `clock` that holds the originals.
+ */
+export function unmocked<K extends keyof typeof globalThis>(name: K): (typeof globalThis)[K] {
+  const value = globalThis[name] as { clock?: Record<string, unknown> };
+  return (value.clock?.[`_${name}`] ?? value) as (typeof globalThis)[K];
+}
+
+/** Fake timers may also shadow `now` on the original object, but not on its prototype. */
+function unmockedNow(original: typeof performance): () => number {
+  const inherited = Object.getPrototypeOf(original) as { now?: () => number };
+  return inherited.now?.bind(original) ?? original.now.bind(original);
+}
+
+/**
+ * The real timers and clocks, captured when the SDK is loaded. A test that mocks them must neither stop the client's
  * batches and renewals, nor expire its locks.
  */
 export const real = {
-  setTimeout: setTimeout.bind(globalThis),
-  clearTimeout: clearTimeout.bind(globalThis),
-  setInterval: setInterval.bind(globalThis),
-  clearInterval: clearInterval.bind(globalThis),
-  queueMicrotask: queueMicrotask.bind(globalThis),
-  monotonicNow: performance.now.bind(performance),
-  wallNow: Date.now.bind(Date),
+  setTimeout: unmocked("setTimeout").bind(globalThis),
+  clearTimeout: unmocked("clearTimeout").bind(globalThis),
+  setInterval: unmocked("setInterval").bind(globalThis),
+  clearInterval: unmocked("clearInterval").bind(globalThis),
+  queueMicrotask: unmocked("queueMicrotask").bind(globalThis),
+  monotonicNow: unmockedNow(unmocked("performance")),
+  wallNow: unmocked("Date").now.bind(Date),
 };
 
 export type Timer = ReturnType<typeof setTimeout>;

@@ -1,8 +1,10 @@
 /** HF-11.36: work does not escape its block, and a name identifies its object. */
 import assert from "node:assert/strict";
 import { PassThrough, Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { afterEach, beforeEach, test } from "node:test";
 
+import { escapeSegment } from "../../src/names.js";
 import { ClientFixture } from "../support/client_fixture.js";
 
 let f: ClientFixture;
@@ -31,7 +33,9 @@ test("a generator function is refused before the lock is acquired", async () => 
 
 test("a lazy result is refused, and the lock is released", async () => {
   const observable = { subscribe: () => undefined, pipe: () => undefined };
-  for (const lazy of [rows(), asyncRows(), Readable.from([]), new ReadableStream(), observable]) {
+  const piped = new PassThrough().pipe(new PassThrough());
+  const pending = [Promise.resolve(), new Promise(() => undefined)];
+  for (const lazy of [rows(), asyncRows(), Readable.from([]), new ReadableStream(), observable, piped, [rows()], pending]) {
     await assert.rejects(f.client.lock("a").using(() => lazy), REFUSED);
     await assert.rejects(f.client.run(() => Promise.resolve(lazy)), REFUSED);
   }
@@ -39,13 +43,17 @@ test("a lazy result is refused, and the lock is released", async () => {
 });
 
 test("a collection or a connection is returned", async () => {
-  for (const value of [[1], new Map(), "text", null, { next: () => 1 }, new PassThrough()]) {
+  const filled = new PassThrough();
+  await pipeline(Readable.from(["row"]), filled);
+  const settled = [Promise.resolve(), Promise.reject(new Error("failed"))];
+  await Promise.allSettled(settled);
+  for (const value of [[1], new Map(), "text", null, { next: () => 1 }, new PassThrough(), filled, settled]) {
     assert.equal(await f.client.lock("a").using(() => value), value);
   }
 });
 
 test("a name with an object's default text is refused", async () => {
-  for (const name of ["orders/[object Object]", "[object Promise]/1"]) {
+  for (const name of ["orders/[object Object]", "[object Promise]/1", escapeSegment("order [object Object]")]) {
     const refused = { reason: "INVALID_ARGUMENT", field: "name" };
     await assert.rejects(f.acquire(name), refused);
     await assert.rejects(f.client.acquireDetached(name), refused);

@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import * as path from "node:path";
 import { test } from "node:test";
+import { promisify } from "node:util";
 
 import { createClient } from "../../src/index.js";
 import { suspendDetectingClock } from "../../src/platform/clock.js";
@@ -15,6 +18,13 @@ test("the client works while a test mocks its timers", { timeout: 60_000 }, asyn
     handle.check();
   });
   assert.equal((await client.getLock("a")).holders.length, 0);
+});
+
+test("the client works if fake timers were installed before it was imported", async () => {
+  await using server = await Server.start();
+  const program = path.join(import.meta.dirname, "../programs/fake_timers_first.js");
+  const { stdout } = await promisify(execFile)(process.execPath, [program, server.url], { timeout: 60_000 });
+  assert.equal(stdout, "WAIT_LIMIT_REACHED\n");
 });
 
 test("a mocked date is not taken for a suspend", (t) => {
