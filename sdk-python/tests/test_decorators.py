@@ -12,6 +12,8 @@ from concurrent.futures import Future
 from unittest import mock
 
 import pytest
+from starlette.responses import Response, StreamingResponse
+from werkzeug import wrappers
 
 from conftest import fails_with
 from holdfast import AsyncClient, Client, Reason, escape_segment
@@ -67,6 +69,12 @@ LAZY_RESULTS: list[Callable[[], object]] = [
     contextlib.asynccontextmanager(async_items),
     functools.partial(Pages),
     Future,
+    lambda: [None, Future()],
+    lambda: {Future(): 1},
+    lambda: {"rows": items()},
+    lambda: (items(), 200),
+    lambda: StreamingResponse(str(n) for n in items()),
+    lambda: wrappers.Response(str(n) for n in items()),
 ]
 
 
@@ -94,7 +102,9 @@ def test_finished_results_are_returned(client: Client, name: str) -> None:
     done.set_result(1)
     with contextlib.closing(sqlite3.connect(":memory:")) as db:
         cursor = db.execute("CREATE TABLE t (a)")
-        for result in (done, iter([1]), range(3), io.BytesIO(), cursor, db, mock.MagicMock()):
+        values = [done, iter([1]), range(3), io.BytesIO(), cursor, db, mock.MagicMock()]
+        values += [Response(), wrappers.Response("text")]
+        for result in (*values, values, dict(enumerate(values))):
             assert client.locked(name)(lambda value: value)(result) is result
     assert client.locked(name)(functools.wraps(items)(lambda: list(items())))() == [1]
 

@@ -1,5 +1,6 @@
 """Runs two replicas of the Django example, each on gunicorn with two forked workers."""
 
+import io
 import socket
 import sqlite3
 import sys
@@ -8,8 +9,12 @@ from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 
 import pytest
+from django.conf import settings
+from django.db.models import QuerySet
+from django.http import FileResponse, HttpResponse, StreamingHttpResponse
 
 from conftest import EXAMPLES, TIMEOUT, Process, eventually, freeze
+from holdfast import Client
 from holdfast.testing import Server
 
 
@@ -83,3 +88,15 @@ def test_lost_lock_rolls_back(replicas, database):
 def test_suspended_request_is_not_reported_as_busy(replicas, url):
     freeze(url, "orders/4")
     assert ship(replicas[0], 4) == 503
+
+
+def test_locked_refuses_lazy_results(url):
+    """HF-11.36"""
+    settings.configure()
+    with Client(url) as client:
+        view = client.locked("lazy")(lambda result: result)
+        for lazy in (StreamingHttpResponse(str(n) for n in range(3)), QuerySet()):
+            with pytest.raises(TypeError, match="would run after the release"):
+                view(lazy)
+        for finished in (HttpResponse("text"), FileResponse(io.BytesIO(b"text"))):
+            assert view(finished) is finished

@@ -16,13 +16,18 @@ from typing import Any
 
 _REMEDY = "finish the work before returning, or take the lock with a `with` block inside it"
 _CONTAINERS: tuple[Any, ...] = ([], (), "", "é", b"", range(0), {}, {}.values(), {}.items(), set())
+_PLAIN_DATA = frozenset({type(None), bool, int, float, str, bytes, list, tuple, set, dict})
 # Iterators that run none of the function's code. A mock only pretends to be one.
 _EAGER_ITERATORS: Any = (io.IOBase, type(reversed([])), *(type(iter(c)) for c in _CONTAINERS))
-# Work in progress, by module and class: only a module that is loaded can have instances.
-_RUNNING: tuple[tuple[str, str, Callable[[Any], bool]], ...] = (
+# Work that may be unfinished, by module and class: only a loaded module can have instances.
+_UNFINISHED: tuple[tuple[str, str, Callable[[Any], bool]], ...] = (
     ("multiprocessing.pool", "ApplyResult", lambda result: not result.ready()),
     ("multiprocessing.process", "BaseProcess", operator.methodcaller("is_alive")),
     ("gevent", "Greenlet", lambda result: not result.ready()),
+    ("starlette.responses", "StreamingResponse", lambda _: True),
+    ("django.http", "StreamingHttpResponse", lambda r: not getattr(r, "file_to_stream", None)),
+    ("django.db.models", "QuerySet", lambda result: result._result_cache is None),
+    ("werkzeug.wrappers", "Response", lambda result: inspect.isgenerator(result.response)),
 )
 
 
@@ -52,15 +57,24 @@ def reject_lazy_function(fn: Callable[..., Any], *, is_async: bool) -> None:
 
 
 def reject_lazy_result(fn: Callable[..., Any], result: object) -> None:
-    """Raise `TypeError` if the result of `fn` is work that has not started or not finished."""
-    if result is None or not _is_lazy(fn, result):
-        return
-    if inspect.iscoroutine(result) or inspect.isgenerator(result):
-        result.close()  # Its cleanup still runs under the lock.
-    raise TypeError(
-        f"the {type(result).__name__} that {function_name(fn)} returned would run after the "
-        f"release; {_REMEDY}"
-    )
+    """Raise `TypeError` if the result of `fn` is, or directly contains, unfinished work."""
+    for value in _candidates(result):
+        if _is_lazy(fn, value):
+            if inspect.iscoroutine(value) or inspect.isgenerator(value):
+                value.close()  # Its cleanup still runs under the lock.
+            raise TypeError(
+                f"the {type(value).__name__} that {function_name(fn)} returned would run after the "
+                f"release; {_REMEDY}"
+            )
+
+
+def _candidates(result: Any) -> list[object]:
+    """Return the result, or the members of a built-in collection, except for plain data."""
+    if type(result) is dict:
+        members = [*result, *result.values()]
+    else:
+        members = list(result) if type(result) in (list, tuple, set) else [result]
+    return [member for member in members if type(member) not in _PLAIN_DATA]
 
 
 def _is_lazy(fn: Callable[..., Any], result: Any) -> bool:
@@ -69,9 +83,9 @@ def _is_lazy(fn: Callable[..., Any], result: Any) -> bool:
         return not result.done()
     if issubclass(kind, threading.Thread):
         return bool(result.is_alive())
-    for module, name, is_running in _RUNNING:
+    for module, name, is_unfinished in _UNFINISHED:
         if issubclass(kind, getattr(sys.modules.get(module), name, ())):
-            return is_running(result)
+            return is_unfinished(result)
     if issubclass(kind, _EAGER_ITERATORS) or kind.__module__ == "unittest.mock":
         return False
     if issubclass(kind, Iterator) and hasattr(kind, "fetchone"):
