@@ -52,8 +52,9 @@ public final class Holdfast {
    * @param result any value, or null
    * @param <T> the result type
    * @return the result
-   * @throws dev.holdfast.errors.InvalidArgumentException if it is a stream, an iterator, a reactive publisher or an
-   *     incomplete future, whose work would run without the lock
+   * @throws dev.holdfast.errors.InvalidArgumentException if it is a stream, an iterator, a reactive publisher, an
+   *     incomplete future or another running thread, whose work would run without the lock, or an array, optional or
+   *     {@code java.util} collection that contains one
    */
   public static <T> T requireComplete(T result) {
     return LazyResults.requireComplete(result);

@@ -13,6 +13,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.DefaultText;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
@@ -36,7 +38,9 @@ class EscapeTest {
   @Test
   void helpersRefuseLazyResultsAfterReleasing() {
     for (Object lazy : List.of(Stream.of(1), IntStream.of(1), List.of(1).iterator(), new CompletableFuture<>(),
-        new CompletableFuture<>().minimalCompletionStage(), new FutureTask<>(() -> 1), new SubmissionPublisher<>())) {
+        new CompletableFuture<>().minimalCompletionStage(), new FutureTask<>(() -> 1), new SubmissionPublisher<>(),
+        List.of(1, new CompletableFuture<>()), Map.of(1, Stream.of(1)), Optional.of(Stream.of(1)),
+        new Object[] {null, new CompletableFuture<>()})) {
       assertFails(Reason.INVALID_ARGUMENT, () -> client.run(() -> lock.acquire().isHeld() ? lazy : null));
       CompletableFuture<Object> result = CompletableFuture.completedFuture(lazy);
       for (var block : List.of(lock.withLockAsync(handle -> result), client.runAsync(owner -> result))) {
@@ -47,9 +51,23 @@ class EscapeTest {
   }
 
   @Test
+  void aRunningThreadIsRefused() throws Exception {
+    CompletableFuture<Void> finish = new CompletableFuture<>();
+    Thread worker = new Thread(finish::join);
+    worker.start();
+    try {
+      assertFails(Reason.INVALID_ARGUMENT, () -> client.run(() -> worker));
+    } finally {
+      finish.complete(null);
+    }
+    worker.join();
+    assertSame(worker, client.run(() -> worker));
+  }
+
+  @Test
   void completeResultsAreReturned() throws Exception {
     for (Object value : List.of("text", List.of(1), CompletableFuture.completedFuture(1),
-        CompletableFuture.completedStage(1))) {
+        CompletableFuture.completedStage(1), List.of(CompletableFuture.completedFuture(1)), Thread.currentThread())) {
       assertSame(value, client.run(() -> value));
     }
   }

@@ -2,6 +2,10 @@ package dev.holdfast.internal.common;
 
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
+import java.util.Collection;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -30,16 +34,36 @@ public final class LazyResults {
 
   /** Implements {@link dev.holdfast.Holdfast#requireComplete}. */
   public static <T> T requireComplete(T result) {
-    if (result == null) {
-      return null;
-    }
-    if (IS_LAZY.get(result.getClass())) {
-      throw refusal(result, "is evaluated lazily", "collect the values inside the function, as with Stream.toList");
-    }
-    if (isPending(result)) {
-      throw refusal(result, "has not completed", "wait for it inside the function, or return it to withLockAsync");
-    }
+    members(result).filter(Objects::nonNull).forEach(LazyResults::check);
     return result;
+  }
+
+  /** Returns the result, or its direct members. Only the JDK's collections are read: others may load lazily. */
+  private static Stream<?> members(Object result) {
+    if (result instanceof Object[] array) {
+      return Stream.of(array);
+    }
+    if (result instanceof Optional<?> optional) {
+      return optional.stream();
+    }
+    if (result != null && result.getClass().getPackageName().equals("java.util")) {
+      if (result instanceof Collection<?> collection) {
+        return Stream.of(collection.toArray()); // atomic for a synchronized collection
+      }
+      if (result instanceof Map<?, ?> map) {
+        return Stream.of(map.values().toArray());
+      }
+    }
+    return Stream.ofNullable(result);
+  }
+
+  private static void check(Object value) {
+    if (IS_LAZY.get(value.getClass())) {
+      throw refusal(value, "is evaluated lazily", "collect the values inside the function, as with Stream.toList");
+    }
+    if (isPending(value)) {
+      throw refusal(value, "has not completed", "wait for it inside the function, or return it to withLockAsync");
+    }
   }
 
   private static boolean isPending(Object result) {
@@ -47,7 +71,8 @@ public final class LazyResults {
     if (result instanceof CompletableFuture<?> || result instanceof CompletionStage<?> && !(result instanceof Future)) {
       return !((CompletionStage<?>) result).toCompletableFuture().isDone();
     }
-    return result instanceof Future<?> future && !future.isDone();
+    return result instanceof Future<?> future && !future.isDone()
+        || result instanceof Thread thread && thread.isAlive() && thread != Thread.currentThread();
   }
 
   private static RuntimeException refusal(Object result, String problem, String hint) {
