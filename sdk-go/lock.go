@@ -362,6 +362,9 @@ func validateClaims(claims []Claim) error {
 		if !utf8.ValidString(c.Name) {
 			return invalidUTF8Error(ErrInvalidName, nameField(claims, i))
 		}
+		if err := rejectAddress(claims, i); err != nil {
+			return err
+		}
 		if err := c.validatePermits(); err != nil {
 			return err
 		}
