@@ -192,7 +192,7 @@ describe("code that outlives its scope", () => {
 
   test("keeps waiting when its parent is released", async () => {
     const blocker = await lock(uniqueName()).acquire();
-    const [child] = await lock(uniqueName()).using(() => [lock(blocker.name).using(() => "granted")]);
+    const { child } = await lock(uniqueName()).using(() => ({ child: lock(blocker.name).using(() => "granted") }));
     await blocker.release();
     assert.equal(await child, "granted");
   });
