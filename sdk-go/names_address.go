@@ -25,11 +25,10 @@ var heapProbe = sync.OnceValue(func() *[]byte { return new([]byte) })
 // rejectAddress returns an error if the name of claims[i] contains a formatted pointer.
 func rejectAddress(claims []Claim, i int) error {
 	name := claims[i].Name
-	for rest := name; ; {
-		var found bool
-		if _, rest, found = strings.Cut(rest, "0x"); !found {
-			return nil
-		}
+	if !strings.Contains(name, "0x") {
+		return nil
+	}
+	for _, rest := range strings.Split(name, "0x")[1:] {
 		digits := strings.TrimSuffix(rest, strings.TrimLeft(rest, "0123456789abcdef"))
 		if len(digits) < minAddressDigits {
 			continue
@@ -41,6 +40,7 @@ func rejectAddress(claims []Claim, i int) error {
 				Hint:    "build the name from the value that the pointer refers to, such as an ID"}
 		}
 	}
+	return nil
 }
 
 func inHeap(address uint64) bool {
