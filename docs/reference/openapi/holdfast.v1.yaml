@@ -709,6 +709,14 @@ components:
           format: int64
           description: 'Set if retention copied the record from a file that it removed (HF-17.5): the `seq` of the original.'
           pattern: ^[0-9]{1,20}$
+        targets:
+          type: array
+          items:
+            type: string
+          title: targets
+          description: |-
+            Everything that the action applied to, except locks: `target`, the principal of a new API token, and the
+             policy entries that changed, such as `role ci`. It is derived from the other fields, and is not in the files.
       title: AuditRecord
       additionalProperties: false
       description: |-
@@ -1315,6 +1323,13 @@ components:
           title: ttl
           description: 'Lifetime of the token, from 1 s to 10 years (default: 90 days).'
           $ref: '#/components/schemas/google.protobuf.Duration'
+        id:
+          type: string
+          title: id
+          description: |-
+            ID of the token: 16 lowercase hexadecimal digits (default: random). A caller that chooses a random ID can
+             repeat the request after a lost response. If the first request took effect, the second fails with
+             INVALID_ARGUMENT for this field; revoke that ID, and start again with another (HF-15.11).
       title: CreateTokenRequest
       additionalProperties: false
       description: CreateTokenRequest describes the token to create.
@@ -3051,6 +3066,10 @@ components:
           type: string
           title: page_token
           description: The `next_page_token` of the previous response from the same node, or empty for the first page.
+        target:
+          type: string
+          title: target
+          description: Text that occurs in one of the record's `targets` or lock names, in any case.
       title: ListAuditRecordsRequest
       additionalProperties: false
       description: |-

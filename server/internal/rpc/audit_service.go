@@ -3,6 +3,7 @@ package rpc
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"time"
@@ -38,13 +39,21 @@ func (s auditService) ListAuditRecords(ctx context.Context, req *v1.ListAuditRec
 	}
 	resp := &v1.ListAuditRecordsResponse{NextPageToken: page.NextToken, NodeId: s.NodeID}
 	for _, line := range page.Lines {
-		record := &v1.AuditRecord{}
-		if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(line, record); err != nil {
+		record, err := parseAuditRecord(line)
+		if err != nil {
 			return nil, auditError(err)
 		}
 		resp.Records = append(resp.Records, record)
 	}
 	return resp, nil
+}
+
+func parseAuditRecord(line []byte) (*v1.AuditRecord, error) {
+	var stored activity.Record
+	record := &v1.AuditRecord{}
+	err := cmp.Or(json.Unmarshal(line, &stored), protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(line, record))
+	record.Targets = stored.Targets()
+	return record, err
 }
 
 func (s auditService) GetAuditCheckpoints(ctx context.Context, _ *v1.GetAuditCheckpointsRequest) (*v1.GetAuditCheckpointsResponse, error) {
@@ -99,7 +108,7 @@ func parseAuditQuery(req *v1.ListAuditRecordsRequest) (audit.Query, *v1.Error) {
 	until, untilErr := parseAuditTime("end_time", req.GetEndTime())
 	return audit.Query{
 		Category: activity.Categories[i], Principal: req.GetPrincipal(), Action: req.GetAction(), Result: req.GetResult(),
-		Namespace: req.GetNamespace(), Prefix: req.GetPrefix(), Since: since, Until: until,
+		Namespace: req.GetNamespace(), Prefix: req.GetPrefix(), Target: req.GetTarget(), Since: since, Until: until,
 		Limit: limit, PageToken: req.GetPageToken(),
 	}, cmp.Or(limitErr, namespaceErr, sinceErr, untilErr, protoconv.CheckAuditFilters(req))
 }

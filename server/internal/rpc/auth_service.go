@@ -122,6 +122,9 @@ func (s authService) checkPolicy(ctx context.Context, p *v1.Policy, rollback boo
 // CreateToken generates the secret on the receiving node. Only its hash goes to the leader (HF-15.11).
 func (s authService) CreateToken(ctx context.Context, req *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {
 	ttl, err := protoconv.ParseTokenTTL(req)
+	if err == nil && req.GetId() != "" {
+		err = protoconv.CheckTokenID(req.GetId())
+	}
 	if err != nil {
 		return nil, apierror.ToConnect(err)
 	}
@@ -134,12 +137,15 @@ func (s authService) CreateToken(ctx context.Context, req *v1.CreateTokenRequest
 			Hint: "use another node, or correct the clock; if it is right, wait for an hour",
 		})
 	}
-	token, now := authn.GenerateToken(), time.Now().UnixMilli()
+	token, now := authn.GenerateTokenWithID(cmp.Or(req.GetId(), authn.NewTokenID())), time.Now().UnixMilli()
 	reply, err := s.route(ctx, &peerv1.Call{Call: &peerv1.Call_CreateToken{CreateToken: &peerv1.CreateToken{
 		Id: token.ID, Name: req.GetName(), Hash: token.Hash[:], CreateTimeMs: now, ExpireTimeMs: now + ttl,
 	}}})
 	if err.GetReason() == apierror.OutcomeUnknown {
-		err = &v1.Error{Reason: err.GetReason(), Message: err.GetMessage(), Hint: "create another token; nobody has the secret of this one"}
+		err = &v1.Error{
+			Reason: err.GetReason(), Message: err.GetMessage(),
+			Hint: "nobody has the secret of token " + token.ID + "; revoke it if it exists, and create another",
+		}
 	}
 	if err != nil {
 		return nil, apierror.ToConnect(err)

@@ -84,3 +84,11 @@ func TestPolicyMayKeepButNotAddSlips(t *testing.T) {
 		t.Errorf("a removed slip: got %v, and %v for a rollback", again, rollback)
 	}
 }
+
+// HF-15.11
+func TestMalformedTokenIDIsRefused(t *testing.T) {
+	_, err := authService{newTestServices(&rpctest.Node{})}.CreateToken(t.Context(), &v1.CreateTokenRequest{Name: "ci", Id: "1_2"})
+	if apierror.Detail(err).GetField() != "id" {
+		t.Errorf("got %v, want an error for the field id", err)
+	}
+}

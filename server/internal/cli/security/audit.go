@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,7 @@ Failed authentications and denied reads are recorded only by the node that rejec
 All namespaces are listed unless --namespace is on the command line. With --output json,
 each record is printed in full on its own line.`,
 		Example: `  holdfast audit list --action policy
+  holdfast audit list --target "role on-call"
   holdfast audit list denials --since 1h
   holdfast audit list locks --prefix payments --principal token:billing`,
 		ValidArgs: []string{"admin", "denials", "locks"},
@@ -73,6 +75,7 @@ each record is printed in full on its own line.`,
 	flags.StringVar(&req.Principal, "principal", "", "only records of this principal")
 	flags.StringVar(&req.Action, "action", "", "only this action, such as token.create, or group of actions, such as token")
 	flags.StringVar(&req.Result, "result", "", "only this result, such as granted")
+	flags.StringVar(&req.Target, "target", "", "only records with this text in a target, such as the name of a role, token or lock")
 	flags.StringVar(&req.Prefix, "prefix", "", "only locks at or below this name")
 	flags.Func("since", "only records from this `time` on, in RFC 3339 or as an age such as 2h", cmdutil.SetTime(&req.StartTime))
 	flags.Func("until", "only records before this `time`, in the same form", cmdutil.SetTime(&req.EndTime))
@@ -137,7 +140,8 @@ func auditRow(r *holdfastv1.AuditRecord) []string {
 			details = append(details, fmt.Sprintf(format, value))
 		}
 	}
-	add(r.GetTarget() != "", "%s", r.GetTarget())
+	targets := cmp.Or(strings.Join(r.GetTargets(), ", "), r.GetTarget()) // an older node sends only the latter
+	add(targets != "", "%s", targets)
 	add(r.GetFencingToken() != 0, "token=%d", r.GetFencingToken())
 	add(r.GetRemote() != "", "from=%s", r.GetRemote())
 	add(r.GetCount() > 1, "count=%d", r.GetCount())

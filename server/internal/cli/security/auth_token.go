@@ -98,9 +98,7 @@ func createToken(ctx context.Context, env *cmdutil.Env, request *holdfastv1.Crea
 	if !ok || d.Directory.GetCluster() != directory.Name {
 		return d.Err("no token was created, because the directory cluster was not reached", "for a token that works only in this cluster, add --local")
 	}
-	res, err := cmdutil.Invoke(ctx, directory.Env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CreateTokenResponse, error) {
-		return n.Auth().CreateToken(ctx, request)
-	})
+	res, err := createTokenOnce(ctx, directory.Env, request)
 	if err != nil {
 		return err
 	}

@@ -36,6 +36,8 @@ type Query struct {
 	Action string
 	// Prefix matches lock names by whole segments.
 	Prefix string
+	// Target matches a part of a target or a lock name, in any case.
+	Target string
 	// Since is inclusive, and Until is exclusive.
 	Since, Until time.Time
 	// Limit is the maximum number of records. It must be positive.
@@ -184,6 +186,7 @@ func (q *Query) matches(r *activity.Record) bool {
 	return (q.Until.IsZero() || r.Time.Before(q.Until)) &&
 		equal(q.Principal, r.Principal) && equal(q.Namespace, r.Namespace) && equal(q.Result, r.Result) &&
 		(equal(q.Action, r.Action) || strings.HasPrefix(r.Action, q.Action+".")) &&
+		(q.Target == "" || r.Concerns(q.Target)) &&
 		(q.Prefix == "" || slices.ContainsFunc(r.Locks, func(l activity.Lock) bool {
 			return lockname.InSubtree(l.Name, q.Prefix)
 		}))

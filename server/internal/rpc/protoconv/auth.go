@@ -96,15 +96,15 @@ func createTokenCommand(req *peerv1.CreateToken, sender Sender) (locktable.Comma
 		Hash:      [sha256.Size]byte(req.GetHash()),
 		CreatedAt: req.GetCreateTimeMs(),
 		ExpiresAt: req.GetExpireTimeMs(),
-	}, checkTokenID(req.GetId())
+	}, CheckTokenID(req.GetId())
 }
 
 func revokeTokenCommand(req *v1.RevokeTokenRequest, sender Sender) (locktable.Command, *v1.Error) {
-	return &locktable.RevokeToken{Principal: sender.Principal, Groups: sender.Groups, ID: req.GetId()}, checkTokenID(req.GetId())
+	return &locktable.RevokeToken{Principal: sender.Principal, Groups: sender.Groups, ID: req.GetId()}, CheckTokenID(req.GetId())
 }
 
-// checkTokenID does not quote the value, because a caller may have sent the secret by mistake.
-func checkTokenID(id string) *v1.Error {
+// CheckTokenID validates the ID of an API token. It does not quote the value, because a caller may have sent the secret by mistake.
+func CheckTokenID(id string) *v1.Error {
 	if !tokenIDPattern.MatchString(id) {
 		return apierror.Invalid("id", "not a token ID", "16 hexadecimal digits")
 	}
@@ -166,6 +166,7 @@ func CheckAuditFilters(req *v1.ListAuditRecordsRequest) *v1.Error {
 		CheckPrefix(req.GetPrefix()),
 		root.checkString("principal", req.GetPrincipal(), policy.MaxSubjectBytes),
 		root.checkString("action", req.GetAction(), maxKeywordBytes),
+		root.checkString("target", req.GetTarget(), locktable.MaxNameBytes),
 		root.checkString("result", req.GetResult(), maxKeywordBytes),
 		root.checkString("page_token", req.GetPageToken(), maxPageTokenBytes),
 	)

@@ -136,6 +136,8 @@ func TestActionsAndDenialsAreAttributed(t *testing.T) {
 		`system:admin +leader.transfer +done .*\n.* leader.transfer +started`,
 		`system:admin +leader.transfer +failed .*absent`,
 		`system:admin +member.remove +done .*\n.* cluster.membership .*\n.* member.remove +started`)
+	// HF-17.7
+	wantMatches(t, c.run(0, "audit", "list", "--target=ROLE "), `\ATIME.*\n.* policy.set +done .* role \S+.*\n\z`)
 	wantMatches(t, c.run(0, "audit", "list", "denials", "--since=1h"),
 		`token:billing +lock.acquire +permission_denied +default +payroll`,
 		`token:billing +request +permission_denied .*ListAuditRecords from=127.0.0.1`,

@@ -71,7 +71,10 @@ type AuditRecord struct {
 	// SHA-256 hash that chains the line to its predecessor, in hexadecimal.
 	Hash string `protobuf:"bytes,21,opt,name=hash,proto3" json:"hash,omitempty"`
 	// Set if retention copied the record from a file that it removed (HF-17.5): the `seq` of the original.
-	CopyOf        uint64 `protobuf:"varint,22,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"`
+	CopyOf uint64 `protobuf:"varint,22,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"`
+	// Everything that the action applied to, except locks: `target`, the principal of a new API token, and the
+	// policy entries that changed, such as `role ci`. It is derived from the other fields, and is not in the files.
+	Targets       []string `protobuf:"bytes,23,rep,name=targets,proto3" json:"targets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -260,6 +263,13 @@ func (x *AuditRecord) GetCopyOf() uint64 {
 	return 0
 }
 
+func (x *AuditRecord) GetTargets() []string {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
 // AuditLock is a lock in an audit record.
 type AuditLock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -348,7 +358,9 @@ type ListAuditRecordsRequest struct {
 	// Maximum number of records to return, at most 1,000 (default: 100).
 	PageSize uint32 `protobuf:"varint,9,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous response from the same node, or empty for the first page.
-	PageToken     string `protobuf:"bytes,10,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,10,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Text that occurs in one of the record's `targets` or lock names, in any case.
+	Target        string `protobuf:"bytes,11,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +461,13 @@ func (x *ListAuditRecordsRequest) GetPageSize() uint32 {
 func (x *ListAuditRecordsRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListAuditRecordsRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
 	}
 	return ""
 }
@@ -605,7 +624,7 @@ var File_holdfast_v1_audit_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x17holdfast/v1/audit.proto\x12\vholdfast.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x81\x05\n" +
+	"\x17holdfast/v1/audit.proto\x12\vholdfast.v1\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x9b\x05\n" +
 	"\vAuditRecord\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
@@ -631,11 +650,12 @@ const file_holdfast_v1_audit_proto_rawDesc = "" +
 	"\x05count\x18\x13 \x01(\x04R\x05count\x121\n" +
 	"\adetails\x18\x14 \x01(\v2\x17.google.protobuf.StructR\adetails\x12\x12\n" +
 	"\x04hash\x18\x15 \x01(\tR\x04hash\x12\x17\n" +
-	"\acopy_of\x18\x16 \x01(\x04R\x06copyOf\"G\n" +
+	"\acopy_of\x18\x16 \x01(\x04R\x06copyOf\x12\x18\n" +
+	"\atargets\x18\x17 \x03(\tR\atargets\"G\n" +
 	"\tAuditLock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x12\n" +
-	"\x04take\x18\x03 \x01(\rR\x04take\"\xe7\x02\n" +
+	"\x04take\x18\x03 \x01(\rR\x04take\"\xff\x02\n" +
 	"\x17ListAuditRecordsRequest\x12\x1a\n" +
 	"\bcategory\x18\x01 \x01(\tR\bcategory\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x16\n" +
@@ -649,7 +669,8 @@ const file_holdfast_v1_audit_proto_rawDesc = "" +
 	"\tpage_size\x18\t \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\n" +
-	" \x01(\tR\tpageToken\"\x8f\x01\n" +
+	" \x01(\tR\tpageToken\x12\x16\n" +
+	"\x06target\x18\v \x01(\tR\x06target\"\x8f\x01\n" +
 	"\x18ListAuditRecordsResponse\x122\n" +
 	"\arecords\x18\x01 \x03(\v2\x18.holdfast.v1.AuditRecordR\arecords\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x17\n" +

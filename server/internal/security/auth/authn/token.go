@@ -45,8 +45,13 @@ type GeneratedToken struct {
 }
 
 // GenerateToken returns an API token with a random ID and a 256-bit secret.
-func GenerateToken() GeneratedToken {
-	id := randomHex(tokenIDBytes)
+func GenerateToken() GeneratedToken { return GenerateTokenWithID(NewTokenID()) }
+
+// NewTokenID returns a random ID for an API token.
+func NewTokenID() string { return randomHex(tokenIDBytes) }
+
+// GenerateTokenWithID returns an API token with the given ID and a 256-bit secret.
+func GenerateTokenWithID(id string) GeneratedToken {
 	secret := TokenPrefix + id + "_" + randomHex(tokenSecretBytes)
 	return GeneratedToken{ID: id, Secret: secret, Hash: hashToken(secret)}
 }
