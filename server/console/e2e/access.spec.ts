@@ -1,5 +1,6 @@
 import { expect, type Page } from "@playwright/test";
 import { button, expectAccessible, navigate, open, panel, signInWithOidc, submitToken, test } from "./support/fixtures";
+import { changePolicy } from "./support/policy";
 import { createChain, openClient } from "./support/workload";
 
 /** The label of every button that changes something ends with an ellipsis, because it opens a dialog. */
@@ -28,7 +29,7 @@ test("a read-only user is offered no action, and cannot read the policy or the a
     [`sessions/${grant.sessionId}?`]: /Grants.*billing\/ledger/,
     "cluster?": /Taking a backup requires the admin action/,
     "doctor?": /Doctor.*You do not have access/,
-    "roles?": /Your access.*You do not have access/,
+    "roles?": /Your access.*read-only/,
     "tokens?": /API tokens.*You do not have access/,
     "quotas?": /Limits.*You do not have access/,
     "audit?": /Records.*You do not have access/,
@@ -38,7 +39,22 @@ test("a read-only user is offered no action, and cannot read the policy or the a
     await expect(page.getByRole("main")).toContainText(content);
     await expect(actions(page), route).toHaveText([]);
   }
-  expect((await panel(page, "Records").innerText()).match(/auth whoami/g)).toHaveLength(1);
+  await expect(panel(page, "Records")).toContainText("The Roles page shows your access");
+});
+
+// HF-21.6
+test("the navigation offers only the pages that the user may open", async ({ page, cluster, signIn }) => {
+  const links = page.getByRole("navigation").getByRole("link");
+  await signIn("viewer", "");
+  await expect(links).toHaveText(["Overview", "Locks", "Sessions", "Wait-for graph", "Deadlocks", "Cluster", "Roles"]);
+
+  await changePolicy(cluster, ({ roles }) =>
+    roles.push({ name: "monitors", subjects: ["token:monitor"], rules: [{ actions: ["monitor"] }] }),
+  );
+  await button(page, "Sign out").click();
+  await submitToken(page, (await cluster.call("AuthService/CreateToken", { name: "monitor" })).secret);
+  await expect(links).toHaveText(["Cluster", "Doctor", "Namespaces", "Roles"]);
+  await expect(panel(page, "Members")).toBeVisible();
 });
 
 // HF-21.6
@@ -69,7 +85,8 @@ test("a user with one prefix starts in its namespace and sees a redacted blocker
 test("a wrong token is rejected, and a revoked one signs the user out", async ({ page, cluster }) => {
   await page.goto("cluster");
   await submitToken(page, "wrong");
-  await expect(page.getByRole("alert")).toContainText("Sign-in failed");
+  await expect(page.getByRole("alert")).toContainText(/Sign-in failed.*ask an administrator/);
+  await expect(page.getByRole("alert")).not.toContainText(/HOLDFAST_|header/);
   await expectAccessible(page);
 
   const { token, secret } = await cluster.call("AuthService/CreateToken", { name: "viewer" });
@@ -77,6 +94,7 @@ test("a wrong token is rejected, and a revoked one signs the user out", async ({
   await expect(panel(page, "Members")).toBeVisible();
   await cluster.call("AuthService/RevokeToken", { id: token.id });
   await expect(page.getByText("Sign in again")).toBeVisible();
+  await expect(page.getByRole("main")).not.toContainText(/HOLDFAST_|header/);
 });
 
 test("OIDC sign-in returns to the deep link, and refreshes a rejected token", async ({ page }) => {

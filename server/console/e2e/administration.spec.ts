@@ -1,21 +1,7 @@
-import { expect, type Page } from "@playwright/test";
-import type { Cluster } from "./support/cluster";
-import { button, downloadBackup, expectAccessible, navigate, panel, test } from "./support/fixtures";
+import { expect } from "@playwright/test";
+import { button, downloadBackup, expectAccessible, navigate, panel, row, test } from "./support/fixtures";
+import { apply, changePolicy } from "./support/policy";
 import { openClient } from "./support/workload";
-
-const row = (page: Page, text: string | RegExp) => page.getByRole("row").filter({ hasText: text });
-
-/** Changes the policy as another administrator would. */
-async function changePolicy(cluster: Cluster, change: (policy: { roles: object[]; quotas: object[] }) => void) {
-  const { policy } = await cluster.call("AuthService/GetPolicy", {});
-  change(policy);
-  await cluster.call("AuthService/SetPolicy", { policy });
-}
-
-async function apply(page: Page) {
-  await button(page, "Apply").click();
-  await expect(page.getByRole("dialog")).toBeHidden();
-}
 
 // HF-21.6
 test("an administrator creates a token, sees its secret once, and revokes it", async ({ page, cluster, signIn }) => {
@@ -85,8 +71,8 @@ test("an administrator creates, edits and deletes a role without overwriting ano
   await dialog.getByLabel("Namespace").fill("builds");
   await expectAccessible(page);
   await button(page, "Preview").click();
-  await button(page, "Apply").click();
   await expect(page.getByRole("alert")).toContainText('"nobody" is not a principal');
+  await expect(button(page, "Apply")).toBeDisabled();
   await button(page, "Back").click();
   await dialog.getByLabel("Subjects").fill("token:ci\n token:viewer \n");
   await button(page, "Preview").click();

@@ -1,7 +1,7 @@
 import { fromJson, toBinary } from "@bufbuild/protobuf";
 import { GetStatusResponseSchema } from "@gen/cluster_pb";
 import { expect } from "@playwright/test";
-import { button, expectAccessible, navigate, panel, submitToken, test } from "./support/fixtures";
+import { button, expectAccessible, navigate, panel, row, submitToken, test } from "./support/fixtures";
 import { createChain } from "./support/workload";
 
 test("a follower shows the leader's backups", async ({ page, cluster, signIn }) => {
@@ -103,10 +103,30 @@ test("without a quorum, the console says so and shows what it still can", async 
   await expect(blockers).toContainText("exporter");
   await navigate(page, "Doctor");
   await expect(panel(page, "Findings")).toContainText("Criticalquorum");
+  await expect(row(page, "unreachable members were not checked")).toHaveCount(1);
 
   await cluster.startStoppedNodes();
   await expect(page.getByRole("banner")).toContainText("Healthy");
   await expect(page.getByRole("alert")).toHaveCount(0);
-  await button(page, "Check again").click();
   await expect(panel(page, "Findings")).not.toContainText("Criticalquorum");
+});
+
+test("a node that restarts without a quorum is not shown as healthy", async ({ page, cluster, signIn }) => {
+  await signIn("operator", "cluster");
+  const main = page.getByRole("main");
+  await expect(main).toContainText(/Healthy.*3 of 3/);
+
+  for (const { name } of cluster.nodes) await cluster.kill(name);
+  cluster.startNode(cluster.nodes[0]);
+  await expect(page.getByRole("alert")).toContainText(/No quorum.*Restart or reconnect.*admin token/);
+  await expect(main).not.toContainText(/Healthy|3 of 3|Reachable/);
+
+  await button(page, "Sign out").click();
+  await submitToken(page, cluster.tokens.operator);
+  await expect(page.getByRole("alert")).toContainText(/without a quorum.*admin token/);
+  await submitToken(page, cluster.tokens.admin);
+  await expect(page.getByRole("alert")).toContainText(/No quorum.*Restart or reconnect n2, n3/);
+  await expect(main).toContainText("1 of 3");
+  await navigate(page, "Doctor");
+  await expect(panel(page, "Findings")).toContainText("Criticalquorum");
 });

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import path from "node:path";
-import { type APIRequestContext, expect } from "@playwright/test";
+import { type APIRequestContext, expect, type Request } from "@playwright/test";
 
 export const BINARY = process.env.HOLDFAST_BIN ?? path.join(import.meta.dirname, "../../../../bin/holdfast");
 
@@ -121,13 +121,14 @@ export class Cluster {
     }
   }
 
+  startNode({ name, port }: Node) {
+    const flags = `--config holdfast.yaml --name ${name} --dir data/${name} --tls-dir ${name} --client-port ${port}`;
+    this.spawn(name, BINARY, ["server", ...flags.split(" ")]);
+  }
+
   /** Starts the nodes that are not running, and waits until all three are ready. */
   async startStoppedNodes() {
-    for (const { name, port } of this.nodes) {
-      if (this.processes.has(name)) continue;
-      const flags = `--config holdfast.yaml --name ${name} --dir data/${name} --tls-dir ${name} --client-port ${port}`;
-      this.spawn(name, BINARY, ["server", ...flags.split(" ")]);
-    }
+    for (const node of this.nodes) if (!this.processes.has(node.name)) this.startNode(node);
     for (const { port } of this.nodes) await this.waitFor(`https://127.0.0.1:${port + 2}/readyz`);
   }
 
@@ -148,6 +149,11 @@ export class Cluster {
       data,
       headers: { Authorization: `Bearer ${typeof user === "string" ? this.tokens[user] : user.secret}` },
     });
+  }
+
+  /** Sends a request that the browser was about to send. */
+  forward(request: Request) {
+    return this.http.fetch(request);
   }
 
   /** Sends a request that must succeed, and returns its response. */

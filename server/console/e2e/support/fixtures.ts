@@ -110,6 +110,7 @@ export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: Brow
 
 export const panel = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
 export const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+export const row = (page: Page, text: string | RegExp) => page.getByRole("row").filter({ hasText: text });
 export const navigate = (page: Page, name: string) =>
   page.getByRole("navigation").getByRole("link", { name, exact: true }).click();
 

@@ -1,6 +1,6 @@
 import { AuthService, type WhoAmIResponse } from "@gen/auth_pb";
 import { createContext, type ReactNode, use } from "react";
-import { allows } from "@/lib/access";
+import { allows, type RuleFields } from "@/lib/access";
 import { type Read, Refresh, useRead } from "./queries";
 
 const IdentityContext = createContext<Read<WhoAmIResponse> | undefined>(undefined);
@@ -22,4 +22,14 @@ export function useAllowed(action: string, namespace = "", names = [""]): boolea
   if (!data) return false;
   const rules = data.roles.flatMap((role) => role.rules);
   return data.method === "none" || names.every((name) => allows(rules, action, namespace, name));
+}
+
+/**
+ * Returns a test of whether to offer a view. If the user's roles cannot be read, as without a quorum, every view is
+ * offered, and the server decides.
+ */
+export function useMayOpen() {
+  const { data, error } = useIdentity();
+  return (needs: (rules: RuleFields[]) => boolean) =>
+    data ? data.method === "none" || needs(data.roles.flatMap((role) => role.rules)) : Boolean(error);
 }

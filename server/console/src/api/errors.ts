@@ -14,7 +14,7 @@ export const homeOf = (error: unknown) =>
 export const isFeatureOff = (error: unknown) =>
   reasonOf(error) === ErrorReason.INVALID_ARGUMENT && !detailOf(error)?.field;
 
-export const isRevisionConflict = (error: unknown) => detailOf(error)?.field === "expected_revision";
+export const isRevisionConflict = (error: unknown) => isInvalid(error, "expected_revision");
 
 const PERMANENT = [
   Code.PermissionDenied,
@@ -26,6 +26,22 @@ const PERMANENT = [
 
 /** Reports whether repeating the call would give the same error. */
 export const isPermanent = (error: unknown) => error instanceof ConnectError && PERMANENT.includes(error.code);
+
+/** Reports whether a change may have been made although its call failed. */
+export const isOutcomeUnknown = (error: unknown) =>
+  error instanceof ConnectError &&
+  !isPermanent(error) &&
+  [undefined, ErrorReason.OUTCOME_UNKNOWN, ErrorReason.INTERNAL].includes(reasonOf(error));
+
+/** Reports whether a request failed because of one of its fields. */
+export const isInvalid = (error: unknown, field: string) => detailOf(error)?.field === field;
+
+// The server's hints for these reasons are about the CLI and HTTP headers.
+const HINTS: Partial<Record<ErrorReason, string>> = {
+  [ErrorReason.UNAUTHENTICATED]: "Sign in with a valid token, or ask an administrator for a new one.",
+  [ErrorReason.PERMISSION_DENIED]: "The Roles page shows your access.",
+  [ErrorReason.NAMESPACE_UNAVAILABLE]: "Try again. If it lasts, check the Namespaces page.",
+};
 
 const TITLES: Partial<Record<ErrorReason, string>> = {
   [ErrorReason.PERMISSION_DENIED]: "You do not have access",
@@ -45,8 +61,9 @@ const TITLES: Partial<Record<ErrorReason, string>> = {
 
 export function describeError(error: unknown): { title: string; message: string } {
   const detail = detailOf(error);
+  const hint = detail && HINTS[detail.reason];
   return {
     title: (detail && TITLES[detail.reason]) ?? "The request failed",
-    message: ConnectError.from(error).rawMessage, // includes the hint
+    message: hint ? `${detail.message}. ${hint}` : ConnectError.from(error).rawMessage, // includes the server's hint
   };
 }

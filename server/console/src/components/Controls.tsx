@@ -1,15 +1,12 @@
 import { AdminService } from "@gen/admin_pb";
-import { Button, Group, Modal, NativeSelect, Stack, Text, TextInput } from "@mantine/core";
+import { Button, NativeSelect, Text, TextInput } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
-import { useMutation } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { useAllowed } from "@/api/access";
-import { queryClient } from "@/api/queries";
 import { call } from "@/api/transport";
 import { printable } from "@/lib/format";
 import { useNamespace } from "@/lib/location";
-import { announce } from "@/shell/Toast";
-import { ErrorNotice } from "./states";
+import { Dialog, DialogForm, useChange } from "./Dialog";
 
 interface ControlProps {
   label: string;
@@ -23,43 +20,29 @@ interface ControlProps {
 }
 
 /** A button that asks for confirmation in a form. Key it by its target, so that an open form cannot change targets. */
-export function Control({ label, danger, done, run, children }: ControlProps) {
-  const action = useMutation({
-    mutationFn: (form: FormData) => run((name) => String(form.get(name)).trim()),
-    onSuccess: () => {
-      close();
-      announce(done);
-      void queryClient.invalidateQueries();
-    },
-  });
-  const [opened, { open, close }] = useDisclosure(false, { onOpen: action.reset });
+export function Control(props: ControlProps) {
+  const [opened, { open, close }] = useDisclosure();
   return (
     <>
-      <Button variant="default" c={danger ? "var(--danger)" : undefined} onClick={open}>
-        {label}…
+      <Button variant="default" c={props.danger ? "var(--danger)" : undefined} onClick={open}>
+        {props.label}…
       </Button>
-      <Modal opened={opened} onClose={close} title={label}>
-        <form
-          onSubmit={(event) => {
-            event.preventDefault();
-            action.mutate(new FormData(event.currentTarget));
-          }}
-        >
-          <Stack gap="sm">
-            {children}
-            <ErrorNotice error={action.error} />
-            <Group justify="flex-end" gap="xs">
-              <Button variant="default" onClick={close}>
-                Cancel
-              </Button>
-              <Button type="submit" color={danger ? "red.9" : undefined} loading={action.isPending}>
-                {label}
-              </Button>
-            </Group>
-          </Stack>
-        </form>
-      </Modal>
+      <Dialog opened={opened} onClose={close} title={props.label}>
+        <ControlForm {...props} />
+      </Dialog>
     </>
+  );
+}
+
+function ControlForm({ label, danger, done, run, children }: ControlProps) {
+  const { submit, error } = useChange(
+    (form: FormData) => run((name) => String(form.get(name)).trim()),
+    () => done,
+  );
+  return (
+    <DialogForm action={label} danger={danger} onSubmit={submit} error={error}>
+      {children}
+    </DialogForm>
   );
 }
 

@@ -1,13 +1,12 @@
-import { create } from "@bufbuild/protobuf";
+import { create, equals } from "@bufbuild/protobuf";
 import { AuthService, type Policy, PolicySchema } from "@gen/auth_pb";
-import { Button, Group, Modal, Stack } from "@mantine/core";
-import { useMutation, useQuery } from "@tanstack/react-query";
-import { Fragment, type ReactNode, useEffect, useRef, useState } from "react";
-import { isRevisionConflict } from "@/api/errors";
-import { queryClient } from "@/api/queries";
+import { Button } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { type ReactNode, useEffect, useRef, useState } from "react";
+import { isPermanent, isRevisionConflict } from "@/api/errors";
 import { call } from "@/api/transport";
 import { lastChange, reachOf } from "@/lib/clusters";
-import { announce } from "@/shell/Toast";
+import { Dialog, DialogForm, SNAPSHOT, useChange } from "./Dialog";
 import { ErrorNotice, Loading, Notice } from "./states";
 
 /** The policy on which an edit is based. */
@@ -16,35 +15,33 @@ export interface Base {
   revision: bigint;
   reloading: boolean;
   reload: () => void;
-  close: () => void;
 }
 
-interface DialogProps<Entry> {
+interface DialogProps {
   title: string;
   onClose: () => void;
-  /** Finds the entry that is being edited. A reload discards the draft only if that entry has changed. */
-  find: (policy: Policy) => Entry | undefined;
-  children: (base: Base, entry?: Entry) => ReactNode;
+  /** `original` is the policy with which the dialog opened. It differs from the base after a reload. */
+  children: (base: Base, original: Policy) => ReactNode;
 }
 
 /** Reads the policy once, so that polling cannot move an edit to a revision that the user has not seen. */
-export function PolicyDialog<Entry>({ title, onClose, find, children }: DialogProps<Entry>) {
+export function PolicyDialog({ title, onClose, children }: DialogProps) {
   const { data, error, isFetching, refetch } = useQuery({
     queryKey: ["policy to edit"],
     queryFn: ({ signal }) => call(AuthService.method.getPolicy, {}, { signal }),
+    meta: SNAPSHOT,
   });
   const policy = data?.policy ?? create(PolicySchema);
-  const entry = find(policy);
+  const [original, setOriginal] = useState<Policy>();
+  if (data && !original) setOriginal(policy);
   return (
-    <Modal opened onClose={onClose} closeOnClickOutside={false} title={title} size={760}>
+    <Dialog opened onClose={onClose} title={title} size={760}>
       <ErrorNotice error={error} />
       {!data && !error && <Loading />}
-      {data && (
-        <Fragment key={JSON.stringify(entry, (_, value) => (typeof value === "bigint" ? String(value) : value))}>
-          {children({ policy, revision: data.revision, reloading: isFetching, reload: refetch, close: onClose }, entry)}
-        </Fragment>
-      )}
-    </Modal>
+      {data &&
+        original &&
+        children({ policy, revision: data.revision, reloading: isFetching, reload: refetch }, original)}
+    </Dialog>
   );
 }
 
@@ -59,81 +56,110 @@ interface FormProps {
   children: ReactNode;
 }
 
+interface Change {
+  policy: Policy;
+  expectedRevision: bigint;
+}
+
 /** Leads from the fields of an entry to a preview, and saves it if the policy is still at the same revision (HF-21.6). */
 export function PolicyForm({ base, edit, remove, preview, children }: FormProps) {
-  const [change, setChange] = useState<{ policy: Policy; expectedRevision: bigint }>();
-  const save = useMutation({
-    mutationFn: (request: typeof change & {}) => call(AuthService.method.setPolicy, request),
-    onSuccess: ({ revision }, { policy }) => {
-      lastChange.set(reachOf(base.policy, policy));
-      base.close();
-      announce(`The policy is at revision ${revision}.`);
-      void queryClient.invalidateQueries();
-    },
+  const [change, setChange] = useState<Change>();
+  const [previews, setPreviews] = useState(0);
+  // Only the server knows all the rules for a policy.
+  const check = useQuery({
+    queryKey: ["policy to check", previews],
+    queryFn: ({ signal }) => call(AuthService.method.checkPolicy, { policy: change?.policy }, { signal }),
+    enabled: change !== undefined,
+    meta: SNAPSHOT,
   });
+  const save = useChange(
+    async (request: Change) => {
+      const response = await call(AuthService.method.setPolicy, request);
+      lastChange.set(reachOf(base.policy, request.policy));
+      return response;
+    },
+    ({ revision }) => `The policy is at revision ${revision}.`,
+  );
   const show = (policy?: Policy) => {
     save.reset();
+    setPreviews(previews + 1);
     setChange(policy && { policy, expectedRevision: base.revision });
   };
+  const conflict = isRevisionConflict(save.error);
   // Each step replaces the element that has the focus. It must not land on the button that saves.
   const form = useRef<HTMLFormElement>(null);
   // biome-ignore lint/correctness/useExhaustiveDependencies: the focus moves when the step changes
-  useEffect(() => form.current?.focus(), [change]);
-  const conflict = isRevisionConflict(save.error);
-  const startAgain = () => {
-    show();
-    base.reload();
-  };
+  useEffect(() => form.current?.focus(), [change, conflict]);
+
+  if (!change) {
+    const deletion = remove && (
+      <Button variant="default" mr="auto" c="var(--danger)" disabled={base.reloading} onClick={() => show(remove())}>
+        Delete…
+      </Button>
+    );
+    return (
+      <DialogForm
+        key="fields"
+        ref={form}
+        action="Preview"
+        loading={base.reloading}
+        secondary={deletion}
+        onSubmit={() => show(edit())}
+      >
+        {children}
+      </DialogForm>
+    );
+  }
+  if (conflict) {
+    const startAgain = () => {
+      show();
+      base.reload();
+    };
+    return (
+      <DialogForm key="conflict" ref={form} action="Reload the policy" onSubmit={startAgain}>
+        <Notice tone="danger" title="Someone else changed the policy">
+          Nothing was saved. Reload the policy, and check your change again. Your draft is kept.
+        </Notice>
+      </DialogForm>
+    );
+  }
+  const refused = isPermanent(check.error);
   return (
-    <form
+    <DialogForm
+      key="preview"
       ref={form}
-      tabIndex={-1}
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (change) save.mutate(change);
-        else show(edit());
-      }}
+      action="Apply"
+      loading={check.isFetching}
+      disabled={refused || equals(PolicySchema, change.policy, base.policy)}
+      onSubmit={() => save.submit(change)}
+      error={refused ? check.error : save.error}
+      ifUnknown="The change may have been saved. It is safe to apply it again."
+      secondary={
+        <Button variant="default" mr="auto" onClick={() => show()}>
+          Back
+        </Button>
+      }
     >
-      <Stack gap="sm" key={change ? "preview" : "fields"}>
-        {change ? preview(change.policy) : children}
-        {conflict ? (
-          <Notice tone="danger" title="Someone else changed the policy">
-            Nothing was saved. Reload the policy, and check your change again.
-          </Notice>
-        ) : (
-          <ErrorNotice error={save.error} />
-        )}
-        <Group justify="flex-end" gap="xs">
-          {change && !conflict && (
-            <Button variant="default" mr="auto" onClick={() => show()}>
-              Back
-            </Button>
-          )}
-          {!change && remove && (
-            <Button variant="default" mr="auto" c="var(--danger)" onClick={() => show(remove())}>
-              Delete…
-            </Button>
-          )}
-          <Button variant="default" onClick={base.close}>
-            Cancel
-          </Button>
-          {conflict ? (
-            <Button key="reload" onClick={startAgain}>
-              Reload the policy
-            </Button>
-          ) : (
-            <Button
-              type="submit"
-              loading={save.isPending || base.reloading}
-              // A double click must not skip the preview.
-              onClick={(event) => event.detail > 1 && event.preventDefault()}
-            >
-              {change ? "Apply" : "Preview"}
-            </Button>
-          )}
-        </Group>
-      </Stack>
-    </form>
+      {!refused && preview(change.policy)}
+      {check.error && !refused && (
+        <Notice tone="warning" title="The change could not be checked">
+          The cluster may still refuse it.
+        </Notice>
+      )}
+    </DialogForm>
+  );
+}
+
+/** Explains what a reload has brought into the entry that is being edited. */
+export function OtherChange({ kind, deleted, children }: { kind: string; deleted: boolean; children: ReactNode }) {
+  return deleted ? (
+    <Notice tone="warning" title={`Someone else deleted this ${kind}`}>
+      Applying your draft creates it again.
+    </Notice>
+  ) : (
+    <Notice tone="warning" title={`Someone else changed this ${kind}`}>
+      The form has their change and yours. {children}
+    </Notice>
   );
 }
 

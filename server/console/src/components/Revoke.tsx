@@ -2,20 +2,19 @@ import { AdminService } from "@gen/admin_pb";
 import { BrowseService, type PredictedOutcome, type PreviewRevokeResponse } from "@gen/browse_pb";
 import type { WaitStep } from "@gen/lock_pb";
 import { BlockerKind, Outcome } from "@gen/types_pb";
-import { Button, Group, Modal, Stack, Textarea } from "@mantine/core";
-import { useMutation } from "@tanstack/react-query";
+import { Button, Textarea } from "@mantine/core";
 import { createContext, type ReactNode, use, useEffect, useState } from "react";
 import { useLocation } from "react-router";
 import { useAllowed } from "@/api/access";
-import { queryClient, useRead } from "@/api/queries";
+import { useRead } from "@/api/queries";
 import { call } from "@/api/transport";
 import { formatDuration, humanize, millis } from "@/lib/format";
 import { useNamespace } from "@/lib/location";
-import { announce } from "@/shell/Toast";
 import { Claims, Since, Who } from "./cells";
 import { type Column, DataTable } from "./DataTable";
+import { Dialog, DialogForm, useChange } from "./Dialog";
 import { Panel } from "./layout";
-import { Empty, ErrorNotice, Loaded, Notice } from "./states";
+import { Empty, Loaded, Notice } from "./states";
 
 /** A grant or, if `grantId` is "all", a whole session. */
 interface Target {
@@ -37,9 +36,9 @@ export function RevokeProvider({ children }: { children: ReactNode }) {
   return (
     <OpenContext value={setTarget}>
       {children}
-      <Modal opened={target !== undefined} onClose={close} title={actionName(target)} size={800}>
-        {target && <RevokeForm target={target} onClose={close} />}
-      </Modal>
+      <Dialog opened={target !== undefined} onClose={close} title={actionName(target)} size={800}>
+        {target && <RevokeForm target={target} />}
+      </Dialog>
     </OpenContext>
   );
 }
@@ -72,61 +71,47 @@ export function RevokeBlockerButton({ step: { blocker, claims } }: { step: WaitS
   );
 }
 
-function RevokeForm({ target, onClose }: { target: Target; onClose: () => void }) {
+function RevokeForm({ target }: { target: Target }) {
   const { sessionId, grantId } = target;
   const [draft, setDraft] = useState("");
   const reason = draft.trim();
   const preview = useRead(BrowseService.method.previewRevoke, { sessionId, grantId: grantId === "all" ? 0n : grantId });
-  const revoke = useMutation({
-    mutationFn: async () => {
+  const { submit, error } = useChange(
+    async () => {
       if (grantId === "all") await call(AdminService.method.revokeSession, { sessionId, reason });
       else await call(AdminService.method.revokeGrant, { sessionId, grantId, reason });
     },
-    onSuccess: () => {
-      onClose();
-      announce(grantId === "all" ? "The session was revoked." : "The grant was revoked.");
-      void queryClient.invalidateQueries();
-    },
-  });
+    () => (grantId === "all" ? "The session was revoked." : "The grant was revoked."),
+  );
   const denied = preview.data?.allowed === false;
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        revoke.mutate();
-      }}
+    <DialogForm
+      action={actionName(target)}
+      danger
+      disabled={!reason || !preview.data?.allowed}
+      onSubmit={submit}
+      error={error}
     >
-      <Stack gap="sm">
-        <Loaded read={preview}>{(data) => <Consequences preview={data} />}</Loaded>
-        {denied ? (
-          <Notice tone="danger" title="You may not revoke this">
-            None of your roles allows the revoke action on these locks.
-          </Notice>
-        ) : (
-          <Notice tone="warning" title="Revoking does not stop the client">
-            It can keep writing until it notices, unless the resource checks fencing tokens.
-          </Notice>
-        )}
-        <Textarea
-          label="Reason"
-          description="Sent to the holder, and kept in the history and the audit log."
-          required
-          data-autofocus
-          readOnly={denied}
-          value={draft}
-          onChange={(event) => setDraft(event.target.value)}
-        />
-        <ErrorNotice error={revoke.error} />
-        <Group justify="flex-end" gap="xs">
-          <Button variant="default" onClick={onClose}>
-            Cancel
-          </Button>
-          <Button type="submit" color="red.9" loading={revoke.isPending} disabled={!reason || !preview.data?.allowed}>
-            {actionName(target)}
-          </Button>
-        </Group>
-      </Stack>
-    </form>
+      <Loaded read={preview}>{(data) => <Consequences preview={data} />}</Loaded>
+      {denied ? (
+        <Notice tone="danger" title="You may not revoke this">
+          None of your roles allows the revoke action on these locks.
+        </Notice>
+      ) : (
+        <Notice tone="warning" title="Revoking does not stop the client">
+          It can keep writing until it notices, unless the resource checks fencing tokens.
+        </Notice>
+      )}
+      <Textarea
+        label="Reason"
+        description="Sent to the holder, and kept in the history and the audit log."
+        required
+        data-autofocus
+        readOnly={denied}
+        value={draft}
+        onChange={(event) => setDraft(event.target.value)}
+      />
+    </DialogForm>
   );
 }
 

@@ -20,6 +20,10 @@ export function allows(rules: RuleFields[], action: string, namespace = "", name
   );
 }
 
+/** Reports whether the rules allow reading any lock of a namespace or, without one, of any namespace. */
+export const readsAny = (rules: RuleFields[], namespace?: string) =>
+  rules.some((rule) => allows([rule], "read", namespace ?? rule.namespace, rule.prefix));
+
 const ADMINS: RoleFields = {
   name: "system:admins",
   subjects: ["system:admin", "system:admins"],

@@ -1,4 +1,5 @@
 import type { GetStatusResponse } from "@gen/cluster_pb";
+import { ErrorReason } from "@gen/errors_pb";
 import { GraceCause } from "@gen/types_pb";
 import { Link, useLocation } from "react-router";
 import { describeError, reasonOf } from "@/api/errors";
@@ -53,6 +54,15 @@ export function HealthBanner() {
         This page may be out of date.
       </Notice>
     );
+  if (reasonOf(error) === ErrorReason.NO_QUORUM) {
+    return (
+      <Notice tone="danger" title="No quorum">
+        This node cannot check your token, or grant, release or revoke locks, until a majority of the members has
+        elected a leader. Restart or reconnect the other members. To see which are missing, sign in with the admin
+        token. {status && <OtherNodes status={status} />}
+      </Notice>
+    );
+  }
   if (error) {
     return (
       <Notice tone="danger" title={reasonOf(error) ? describeError(error).title : "Cannot reach this node"}>

@@ -1,26 +1,28 @@
 import { Affix, Notification } from "@mantine/core";
 import { createStore } from "@/lib/store";
 
-const message = createStore("");
+const message = createStore({ text: "", color: "" });
 let timer: number | undefined;
 
-/** Confirms an action for ten seconds. */
-export function announce(text: string) {
-  message.set(text);
+export const dismiss = () => message.set({ text: "", color: "" });
+
+/** Reports the outcome of an action for ten seconds. */
+export function announce(text: string, color: "green" | "red" = "green") {
+  message.set({ text, color });
   window.clearTimeout(timer);
-  timer = window.setTimeout(() => message.set(""), 10_000);
+  timer = window.setTimeout(dismiss, 10_000);
 }
 
 export function Toast() {
-  const text = message.useValue();
+  const { text, color } = message.useValue();
   return (
     <Affix position={{ bottom: 16, right: 16 }}>
       {text && (
         <Notification
-          color="green"
+          color={color}
           withBorder
           title={text}
-          onClose={() => message.set("")}
+          onClose={dismiss}
           closeButtonProps={{ "aria-label": "Dismiss" }}
         />
       )}

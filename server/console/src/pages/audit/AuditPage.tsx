@@ -5,7 +5,7 @@ import { Button, Code, Group, Modal, SegmentedControl } from "@mantine/core";
 import { useState } from "react";
 import { useSearchParams } from "react-router";
 import { Refresh, usePage } from "@/api/queries";
-import { Clipped } from "@/components/cells";
+import { Clipped, Wrapped } from "@/components/cells";
 import { type Column, DataTable, Pager } from "@/components/DataTable";
 import { FilterInput } from "@/components/FilterInput";
 import { Page, Panel, Tag } from "@/components/layout";
@@ -20,7 +20,7 @@ const CATEGORIES = [
   { value: "locks", label: "Locks" },
 ];
 
-const FILTERS = ["principal", "action", "namespace", "prefix"];
+const FILTERS = ["principal", "action", "target", "namespace", "prefix"];
 const DENIALS = ["permission_denied", "unauthenticated"];
 
 const columns: Column<AuditRecord>[] = [
@@ -39,12 +39,32 @@ const columns: Column<AuditRecord>[] = [
   },
   {
     title: "Target",
-    cell: ({ locks, target, namespace }) => (
-      <Clipped text={[namespace, locks.map(({ name }) => name).join(", ") || target].filter(Boolean).join(": ")} />
-    ),
+    cell: (record) => <Targets record={record} />,
   },
   { title: "Reason", cell: ({ reason }) => <Clipped text={reason} /> },
 ];
+
+const MAX_TARGETS = 3;
+
+/** Shows the first few things that a record is about, starting with those that the filter has matched. */
+function Targets({ record: { locks, targets, namespace } }: { record: AuditRecord }) {
+  const filter = useParam("target")[0].toLowerCase();
+  const isMatch = (text: string) => Number(text.toLowerCase().includes(filter));
+  const names = locks.map(({ name }) => name);
+  const all = [...names, ...targets].map((text, i) =>
+    namespace && (i < names.length || i === 0) ? `${namespace}: ${text}` : text,
+  );
+  if (all.length === 0) return <Clipped text={namespace} />;
+  const shown = [...new Set(all)].sort((a, b) => isMatch(b) - isMatch(a));
+  return (
+    <>
+      {shown.slice(0, MAX_TARGETS).map((text) => (
+        <Wrapped key={text} text={text} />
+      ))}
+      {shown.length > MAX_TARGETS && <div className="secondary">and {shown.length - MAX_TARGETS} more</div>}
+    </>
+  );
+}
 
 const asJson = (record: AuditRecord) =>
   toJsonString(AuditRecordSchema, record, { prettySpaces: 2, useProtoFieldName: true })
@@ -94,7 +114,7 @@ export function AuditPage() {
     >
       <Group gap="xs">
         {FILTERS.map((name) => (
-          <FilterInput key={name} param={name} label={humanize(name)} w={170} />
+          <FilterInput key={name} param={name} label={humanize(name)} w={150} />
         ))}
         <TimeInput param="before" label="Before" />
       </Group>

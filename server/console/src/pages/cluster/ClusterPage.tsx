@@ -17,12 +17,13 @@ export function ClusterPage() {
       description="As seen by the node that serves this console."
       actions={status.data && <TransferLeadership status={status.data} />}
     >
-      <Loaded read={status}>{(data) => <Status status={data} />}</Loaded>
+      <Loaded read={status}>{(data) => <Status status={data} current={!status.error} />}</Loaded>
     </Page>
   );
 }
 
-function Status({ status }: { status: GetStatusResponse }) {
+/** Unless the status is `current`, nothing is known about the health of the members. */
+function Status({ status, current }: { status: GetStatusResponse; current: boolean }) {
   const voters = status.members.filter((member) => member.role !== MemberRole.LEARNER);
   const reachable = voters.filter((member) => member.reachable).length;
   const quorum = Math.floor(voters.length / 2) + 1;
@@ -31,9 +32,9 @@ function Status({ status }: { status: GetStatusResponse }) {
     <>
       <Figures
         items={[
-          { label: "Health", ...clusterHealth(status) },
-          { label: "Voters reachable", value: `${reachable} of ${voters.length}` },
-          { label: "Failures tolerated", value: String(Math.max(0, reachable - quorum)) },
+          { label: "Health", ...(current ? clusterHealth(status) : { tone: "danger", value: "Unknown" }) },
+          { label: "Voters reachable", value: current ? `${reachable} of ${voters.length}` : NONE },
+          { label: "Failures tolerated", value: current ? String(Math.max(0, reachable - quorum)) : NONE },
           { label: "Raft term", value: formatCount(status.term) },
           { label: "Sessions", value: count(status.sessions) },
           { label: "Grants", value: count(status.grants) },
@@ -63,8 +64,10 @@ function Status({ status }: { status: GetStatusResponse }) {
             },
             {
               title: "Health",
-              cell: (member) =>
-                member.reachable ? <Tag tone="good">Reachable</Tag> : <Tag tone="danger">Unreachable</Tag>,
+              cell: (member) => {
+                if (!current) return <Tag>Unknown</Tag>;
+                return member.reachable ? <Tag tone="good">Reachable</Tag> : <Tag tone="danger">Unreachable</Tag>;
+              },
             },
             { title: "Zone", cell: (member) => member.zone || NONE },
             { title: "Version", cell: (member) => member.serverVersion || NONE },

@@ -1,11 +1,12 @@
 import { BackupService } from "@gen/backup_pb";
 import type { GetStatusResponse } from "@gen/cluster_pb";
-import { Button, Group, Modal, Progress, Stack, Text } from "@mantine/core";
+import { Button, Progress, Stack, Text } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
 import { useMutation } from "@tanstack/react-query";
 import { useEffect, useRef, useState } from "react";
 import { describeError, reasonOf } from "@/api/errors";
 import { clientOf } from "@/api/transport";
+import { Dialog, DialogButtons } from "@/components/Dialog";
 import { Notice } from "@/components/states";
 import { formatBytes, printable } from "@/lib/format";
 import { announce } from "@/shell/Toast";
@@ -17,9 +18,9 @@ export function DownloadBackup({ status }: { status: GetStatusResponse }) {
       <Button variant="default" onClick={open}>
         Take a backup…
       </Button>
-      <Modal opened={opened} onClose={close} closeOnClickOutside={false} title="Take a backup">
+      <Dialog opened={opened} onClose={close} title="Take a backup">
         <BackupForm status={status} onClose={close} />
-      </Modal>
+      </Dialog>
     </>
   );
 }
@@ -31,6 +32,7 @@ function saveFile(name: string, content: Blob) {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
+/** A download changes nothing, so unlike a change it can be canceled. */
 function BackupForm({ status, onClose }: { status: GetStatusResponse; onClose: () => void }) {
   const [progress, setProgress] = useState(0);
   const running = useRef<AbortController>(undefined);
@@ -78,14 +80,14 @@ function BackupForm({ status, onClose }: { status: GetStatusResponse; onClose: (
             : "The connection failed before the backup was complete."}
         </Notice>
       )}
-      <Group justify="flex-end" gap="xs">
+      <DialogButtons>
         <Button variant="default" onClick={onClose}>
           Cancel
         </Button>
         <Button onClick={() => backup.mutate()} loading={backup.isPending} disabled={!status.healthy}>
           Download
         </Button>
-      </Group>
+      </DialogButtons>
     </Stack>
   );
 }

@@ -1,13 +1,10 @@
 import { ClusterService, type GetStatusResponse, type Member, MemberRole } from "@gen/cluster_pb";
-import { Button, Group, Modal, NativeSelect, Stack, Text } from "@mantine/core";
+import { Button, NativeSelect, Text } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
-import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { useAllowed } from "@/api/access";
-import { queryClient } from "@/api/queries";
 import { call } from "@/api/transport";
-import { ErrorNotice } from "@/components/states";
-import { announce } from "@/shell/Toast";
+import { Dialog, DialogForm, useChange } from "@/components/Dialog";
 
 export function TransferLeadership({ status }: { status: GetStatusResponse }) {
   const [opened, { open, close }] = useDisclosure();
@@ -18,30 +15,26 @@ export function TransferLeadership({ status }: { status: GetStatusResponse }) {
       <Button variant="default" onClick={open} disabled={!status.healthy || followers.length === 0}>
         Transfer leadership…
       </Button>
-      <Modal opened={opened} onClose={close} title="Transfer leadership">
-        <TransferForm followers={followers} onClose={close} />
-      </Modal>
+      <Dialog opened={opened} onClose={close} title="Transfer leadership">
+        <TransferForm followers={followers} />
+      </Dialog>
     </>
   );
 }
 
-function TransferForm({ followers, onClose }: { followers: Member[]; onClose: () => void }) {
+function TransferForm({ followers }: { followers: Member[] }) {
   const [nodeId, setNodeId] = useState("");
-  const transfer = useMutation({
-    mutationFn: () => call(ClusterService.method.transferLeadership, { nodeId }),
-    onSuccess: ({ leaderId }) => {
-      onClose();
-      announce(leaderId ? `Leadership moved to ${leaderId}.` : "Leadership was transferred.");
-      void queryClient.invalidateQueries();
-    },
-  });
+  const { submit, error } = useChange(
+    () => call(ClusterService.method.transferLeadership, { nodeId }),
+    ({ leaderId }) => (leaderId ? `Leadership moved to ${leaderId}.` : "Leadership was transferred."),
+  );
   const options = followers.map((member) => ({
     value: member.nodeId,
     label: member.nodeId,
     disabled: !member.reachable,
   }));
   return (
-    <Stack gap="sm">
+    <DialogForm action="Transfer" onSubmit={submit} error={error}>
       <Text>Requests pause briefly during the election. Sessions, grants and queues are preserved.</Text>
       <NativeSelect
         label="New leader"
@@ -50,15 +43,6 @@ function TransferForm({ followers, onClose }: { followers: Member[]; onClose: ()
         value={nodeId}
         onChange={(event) => setNodeId(event.target.value)}
       />
-      <ErrorNotice error={transfer.error} />
-      <Group justify="flex-end" gap="xs">
-        <Button variant="default" onClick={onClose}>
-          Cancel
-        </Button>
-        <Button onClick={() => transfer.mutate()} loading={transfer.isPending}>
-          Transfer
-        </Button>
-      </Group>
-    </Stack>
+    </DialogForm>
   );
 }

@@ -115,7 +115,8 @@ function Gaps({ response: { gaps, nodeId, openTruncated } }: { response: GetHist
   return (
     <Notice tone="warning" title="This history is incomplete">
       {gaps.length > 0 && `Node ${nodeId} has no records ${periods.join(", ")}. `}
-      {gaps.some(({ reason }) => reason !== HistoryGapReason.MOVED && reason !== HistoryGapReason.CLOCK_STEP) && "Another node may have them. "}
+      {gaps.some(({ reason }) => reason !== HistoryGapReason.MOVED && reason !== HistoryGapReason.CLOCK_STEP) &&
+        "Another node may have them. "}
       {openTruncated && "The name has too many holders and waiters to examine; open a name further down."}
     </Notice>
   );

@@ -7,7 +7,7 @@ import { Refresh, usePage } from "@/api/queries";
 import { Clipped } from "@/components/cells";
 import { DataTable, Pager } from "@/components/DataTable";
 import { Footnote, Panel } from "@/components/layout";
-import { type Base, PolicyDialog, PolicyForm, put } from "@/components/PolicyDialog";
+import { type Base, OtherChange, PolicyDialog, PolicyForm, put } from "@/components/PolicyDialog";
 import { Empty, Loaded } from "@/components/states";
 import { printable } from "@/lib/format";
 import { changedLimits, effectiveQuota, findQuota, LIMITS, type LimitField, type QuotaSubject } from "@/lib/quotas";
@@ -19,14 +19,15 @@ const describe = ({ namespace, principal }: QuotaSubject) =>
 export function QuotaDialog({ subject, onClose }: { subject: QuotaSubject | "new"; onClose: () => void }) {
   const isNew = subject === "new";
   return (
-    <PolicyDialog
-      title={isNew ? "New quota" : `Quota of ${describe(subject)}`}
-      onClose={onClose}
-      find={({ quotas }) => (isNew ? undefined : findQuota(quotas, subject))}
-    >
-      {(base, quota) =>
-        isNew || quota ? <QuotaForm base={base} quota={quota} /> : <Empty title="This quota has been deleted" />
-      }
+    <PolicyDialog title={isNew ? "New quota" : `Quota of ${describe(subject)}`} onClose={onClose}>
+      {(base, { quotas }) => {
+        const original = isNew ? undefined : findQuota(quotas, subject);
+        return isNew || original ? (
+          <QuotaForm base={base} original={original} />
+        ) : (
+          <Empty title="This quota has been deleted" />
+        );
+      }}
     </PolicyDialog>
   );
 }
@@ -36,12 +37,14 @@ const KINDS = [
   { value: "principal", label: "Principal" },
 ];
 
-function QuotaForm({ base, quota }: { base: Base; quota?: Quota }) {
+/** The draft has only the limits that were typed, so after a reload the others have their current values. */
+function QuotaForm({ base, original }: { base: Base; original?: Quota }) {
   const { policy } = base;
+  const quota = original && findQuota(policy.quotas, original);
   const [kind, setKind] = useState("namespace");
   const [name, setName] = useState("");
   const [typed, setTyped] = useState<Partial<Record<LimitField, string>>>({});
-  const entry = quota ?? create(QuotaSchema, { [kind]: name.trim() });
+  const entry = quota ?? original ?? create(QuotaSchema, { [kind]: name.trim() });
   const edited = () => {
     const next = { ...entry };
     for (const { field } of LIMITS) {
@@ -52,7 +55,14 @@ function QuotaForm({ base, quota }: { base: Base; quota?: Quota }) {
     }
     return next;
   };
-  const nameProblem = !quota && findQuota(policy.quotas, entry) && `This ${kind} has a quota. Edit that one.`;
+  const nameProblem = !original && findQuota(policy.quotas, entry) && `This ${kind} has a quota. Edit that one.`;
+  const theirs = LIMITS.filter(({ field }) => original && original[field] !== entry[field]);
+  const describeTheirs = ({ field, title, format }: (typeof LIMITS)[number]) => {
+    const replaced = edited()[field] !== entry[field] ? ", which your value replaces" : "";
+    return `They set ${title} to ${entry[field] ? format(BigInt(entry[field])) : "its default"}${replaced}.`;
+  };
+  const type = (field: LimitField, text: string) =>
+    setTyped({ ...typed, [field]: text === String(entry[field] || "") ? undefined : text });
   return (
     <PolicyForm
       base={base}
@@ -60,7 +70,12 @@ function QuotaForm({ base, quota }: { base: Base; quota?: Quota }) {
       remove={quota && (() => ({ ...policy, quotas: policy.quotas.filter((other) => other !== quota) }))}
       preview={(next) => <Preview subject={entry} before={policy.quotas} after={next.quotas} />}
     >
-      {!quota && (
+      {original && (!quota || theirs.length > 0) && (
+        <OtherChange kind="quota" deleted={!quota}>
+          {theirs.map(describeTheirs).join(" ")}
+        </OtherChange>
+      )}
+      {!original && (
         <SimpleGrid cols={2}>
           <NativeSelect label="Applies to" data={KINDS} value={kind} onChange={(e) => setKind(e.target.value)} />
           <TextInput
@@ -84,7 +99,7 @@ function QuotaForm({ base, quota }: { base: Base; quota?: Quota }) {
             label={field === "maxBytes" ? `${title} in bytes` : title}
             placeholder={field === "burst" ? "As the rate" : "Unlimited"}
             value={typed[field] ?? String(entry[field] || "")}
-            onChange={(event) => setTyped({ ...typed, [field]: event.target.value })}
+            onChange={(event) => type(field, event.target.value)}
           />
         ))}
       </SimpleGrid>

@@ -1,4 +1,4 @@
-import { create } from "@bufbuild/protobuf";
+import { create, equals } from "@bufbuild/protobuf";
 import { type Role, RoleSchema, RuleSchema } from "@gen/auth_pb";
 import { Button, Checkbox, Fieldset, Group, Textarea, TextInput } from "@mantine/core";
 import { useState } from "react";
@@ -6,26 +6,30 @@ import { useIdentity } from "@/api/access";
 import { Wrapped } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Properties } from "@/components/layout";
-import { type Base, PolicyDialog, PolicyForm, put } from "@/components/PolicyDialog";
+import { type Base, OtherChange, PolicyDialog, PolicyForm, put } from "@/components/PolicyDialog";
 import { Rules, ruleKey } from "@/components/Rules";
 import { Empty, Notice } from "@/components/states";
 import { CLUSTER_ACTIONS, LOCK_ACTIONS, lostAccess } from "@/lib/access";
 import { printable } from "@/lib/format";
+import { changedSameItem, mergeLists } from "@/lib/merge";
 
 /** Edits the role with the given name, or a new one if the name is empty. */
 export function RoleDialog({ name, onClose }: { name: string; onClose: () => void }) {
   return (
-    <PolicyDialog
-      title={name ? `Role ${name}` : "New role"}
-      onClose={onClose}
-      find={({ roles }) => roles.find((role) => role.name === name)}
-    >
-      {(base, role) =>
-        name && !role ? <Empty title="This role has been deleted" /> : <RoleForm base={base} role={role} />
-      }
+    <PolicyDialog title={name ? `Role ${name}` : "New role"} onClose={onClose}>
+      {(base, { roles }) => {
+        const original = findRole(roles, name);
+        return name && !original ? (
+          <Empty title="This role has been deleted" />
+        ) : (
+          <RoleForm base={base} original={original} />
+        );
+      }}
     </PolicyDialog>
   );
 }
+
+const findRole = (roles: Role[], name: string) => roles.find((role) => role.name === name);
 
 const isLockRule = ({ actions }: { actions: string[] }) => actions.some((action) => LOCK_ACTIONS.includes(action));
 
@@ -36,22 +40,33 @@ const draftOf = (rule = create(RuleSchema, { actions: ["read"] })) => ({
   rule,
 });
 
-function RoleForm({ base, role }: { base: Base; role?: Role }) {
+function RoleForm({ base, original }: { base: Base; original?: Role }) {
   const { policy } = base;
+  const role = original && findRole(policy.roles, original.name);
+  // The version of the role that the draft is based on.
+  const [basis, setBasis] = useState(original);
+  const [sameRule, setSameRule] = useState(false);
   const [name, setName] = useState(role?.name ?? "");
   const [subjects, setSubjects] = useState(role?.subjects.join("\n") ?? "");
   const [drafts, setDrafts] = useState(() => role?.rules.map((rule) => draftOf(rule)) ?? []);
   const edited = () => ({
-    ...(role ?? create(RoleSchema)),
+    ...(basis ?? create(RoleSchema)),
     name,
     // Subjects are compared byte for byte, so those that the role already has are not trimmed.
     subjects: subjects
       .split("\n")
-      .map((line) => (role?.subjects.includes(line) ? line : line.trim()))
+      .map((line) => (basis?.subjects.includes(line) ? line : line.trim()))
       .filter(Boolean),
     rules: drafts.map(({ rule }) => rule).filter(({ actions }) => actions.length > 0),
   });
-  const nameProblem = !role && policy.roles.some((other) => other.name === name) && "A role with this name exists.";
+  if (role && basis && !equals(RoleSchema, role, basis)) {
+    const mine = edited();
+    setBasis(role);
+    setSameRule(changedSameItem(basis.rules, mine.rules, role.rules, ruleKey));
+    setSubjects(mergeLists(basis.subjects, mine.subjects, role.subjects, String).join("\n"));
+    setDrafts(mergeLists(basis.rules, mine.rules, role.rules, ruleKey).map((rule) => draftOf(rule)));
+  }
+  const nameProblem = !original && policy.roles.some((other) => other.name === name) && "A role with this name exists.";
   return (
     <PolicyForm
       base={base}
@@ -59,7 +74,13 @@ function RoleForm({ base, role }: { base: Base; role?: Role }) {
       remove={role && (() => ({ ...policy, roles: policy.roles.filter((other) => other !== role) }))}
       preview={(next) => <Preview name={name} before={policy.roles} after={next.roles} />}
     >
-      {!role && (
+      {original && !(role && equals(RoleSchema, role, original)) && (
+        <OtherChange kind="role" deleted={!role}>
+          {sameRule && "You both changed the same rule. Remove the version that should not apply."}
+          <Properties items={differences(original, role)} />
+        </OtherChange>
+      )}
+      {!original && (
         <TextInput
           label="Name"
           description="Letters, digits, dots, underscores and hyphens."
@@ -136,22 +157,26 @@ function RoleForm({ base, role }: { base: Base; role?: Role }) {
   );
 }
 
-function Preview({ name, before, after }: { name: string; before: Role[]; after: Role[] }) {
-  const [old, next] = [before, after].map((roles) => roles.find((role) => role.name === name));
+function differences(old?: Role, next?: Role) {
   const subjectsOnlyIn = (a?: Role, b?: Role) =>
     printable(a?.subjects.filter((subject) => !b?.subjects.includes(subject)).join(", ") ?? "");
   const rulesOnlyIn = (a: Role | undefined, b: Role | undefined, tone: "good" | "danger") => {
     const rules = a?.rules.filter((rule) => !b?.rules.some((other) => ruleKey(other) === ruleKey(rule))) ?? [];
     return rules.length > 0 && <Rules rules={rules} tone={tone} />;
   };
-  const changes = {
-    "Role created": !old && name,
-    "Role deleted": !next && name,
+  return {
+    "Role created": !old && next?.name,
+    "Role deleted": !next && old?.name,
     "Subjects removed": subjectsOnlyIn(old, next),
     "Subjects added": subjectsOnlyIn(next, old),
     "Rules removed": rulesOnlyIn(old, next, "danger"),
     "Rules added": rulesOnlyIn(next, old, "good"),
   };
+}
+
+function Preview({ name, before, after }: { name: string; before: Role[]; after: Role[] }) {
+  const old = findRole(before, name);
+  const changes = differences(old, findRole(after, name));
   const losses = [...new Set(old?.subjects)]
     .map((subject) => ({ subject, rules: lostAccess(before, after, [subject]) }))
     .filter(({ rules }) => rules.length > 0);

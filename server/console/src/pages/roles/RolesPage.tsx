@@ -1,7 +1,7 @@
 import { AuthService, type Role } from "@gen/auth_pb";
 import { Button } from "@mantine/core";
 import { useState } from "react";
-import { useAllowed, useIdentity } from "@/api/access";
+import { useAllowed, useIdentity, useMayOpen } from "@/api/access";
 import { Refresh, useRead } from "@/api/queries";
 import { Wrapped } from "@/components/cells";
 import { actionColumn, DataTable } from "@/components/DataTable";
@@ -9,15 +9,17 @@ import { Page, Panel, Properties } from "@/components/layout";
 import { OtherClusters } from "@/components/OtherClusters";
 import { Rules } from "@/components/Rules";
 import { AuthenticationOff, Empty, Loaded } from "@/components/states";
+import { allows } from "@/lib/access";
 import { formatTime, printable } from "@/lib/format";
 import { RoleDialog } from "./RoleDialog";
 
 export function RolesPage() {
+  const mayRead = useMayOpen()((rules) => allows(rules, "audit"));
   return (
     <Page title="Roles" description="Who may do what in this cluster.">
       <OtherClusters page="roles" />
       <YourAccess />
-      <Policy />
+      {mayRead && <Policy />}
     </Page>
   );
 }

@@ -1,12 +1,13 @@
 import type { OidcSignIn } from "@gen/auth_pb";
 import { ClusterService } from "@gen/cluster_pb";
+import { ErrorReason } from "@gen/errors_pb";
 import { Button, Center, Divider, Stack, Text, TextInput, Title } from "@mantine/core";
 import { useDocumentTitle } from "@mantine/hooks";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { useLocation } from "react-router";
 import { credentials, signIn, startOidcSignIn } from "@/api/credentials";
-import { describeError } from "@/api/errors";
+import { describeError, reasonOf } from "@/api/errors";
 import { call } from "@/api/transport";
 import { Notice } from "@/components/states";
 import logo from "../../logo.svg";
@@ -21,6 +22,8 @@ export function SignInPage({ oidc }: { oidc?: OidcSignIn }) {
   });
   const withToken = useMutation({
     mutationFn: async (token: string) => {
+      // A browser refuses to send other characters in a header.
+      if (!/^[!-~]+$/.test(token)) throw new Error("A token has only ASCII characters and no spaces. Copy it again.");
       // Unlike WhoAmI, GetStatus checks a token even without a quorum.
       await call(ClusterService.method.getStatus, {}, { headers: { Authorization: `Bearer ${token}` } });
       signIn(token);
@@ -39,7 +42,9 @@ export function SignInPage({ oidc }: { oidc?: OidcSignIn }) {
         </Stack>
         {error && (
           <Notice tone="danger" title="Sign-in failed">
-            {describeError(error).message}
+            {reasonOf(error) === ErrorReason.NO_QUORUM
+              ? "This node cannot check the token without a quorum. Restart or reconnect a majority of the members, or sign in with the admin token."
+              : describeError(error).message}
           </Notice>
         )}
         {problem && !error && (

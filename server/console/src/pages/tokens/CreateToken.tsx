@@ -1,71 +1,81 @@
 import { AuthService, type CreateTokenResponse } from "@gen/auth_pb";
-import { Button, Code, CopyButton, Group, Modal, NativeSelect, Stack, TextInput } from "@mantine/core";
-import { useMutation } from "@tanstack/react-query";
-import { useState } from "react";
-import { queryClient, Refresh, useRead } from "@/api/queries";
+import { Button, Code, CopyButton, NativeSelect, Stack, TextInput } from "@mantine/core";
+import { useDisclosure } from "@mantine/hooks";
+import { type RefObject, useRef } from "react";
+import { isInvalid } from "@/api/errors";
+import { Refresh, useRead } from "@/api/queries";
 import { call } from "@/api/transport";
+import { Dialog, DialogButtons, DialogForm, useChange } from "@/components/Dialog";
 import { Properties } from "@/components/layout";
-import { ErrorNotice, Notice } from "@/components/states";
+import { Notice } from "@/components/states";
 import { rolesOf } from "@/lib/access";
 import { formatTime, plural } from "@/lib/format";
 
 const LIFETIMES = [1, 7, 30, 90, 365].map((days) => ({ value: String(days * 86_400), label: plural(days, "day") }));
 
-/** The secret exists only in the result of the mutation, which is discarded when the dialog closes (HF-21.6). */
+const newId = () =>
+  Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+
 export function CreateToken() {
-  const [opened, setOpened] = useState(false);
-  const creation = useMutation({
-    mutationFn: (form: FormData) =>
-      call(AuthService.method.createToken, {
-        name: String(form.get("name")).trim(),
-        ttl: { seconds: BigInt(String(form.get("seconds"))) },
-      }),
-    onSettled: () => void queryClient.invalidateQueries(),
-  });
-  const close = () => {
-    if (creation.isPending) return; // nobody would see the secret
-    setOpened(false);
-    creation.reset();
+  const [opened, { open, close }] = useDisclosure();
+  // The ID outlives the dialog, so that the next attempt finds a token whose response was lost (HF-15.11).
+  const id = useRef("");
+  const create = async (form: FormData) => {
+    const request = { name: String(form.get("name")).trim(), ttl: { seconds: BigInt(String(form.get("seconds"))) } };
+    const attempt = async () => {
+      id.current ||= newId();
+      const response = await call(AuthService.method.createToken, { ...request, id: id.current });
+      id.current = "";
+      return response;
+    };
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isInvalid(error, "id")) throw error;
+      await call(AuthService.method.revokeToken, { id: id.current });
+      id.current = "";
+      return attempt();
+    }
   };
   return (
     <>
-      <Button variant="default" onClick={() => setOpened(true)}>
+      <Button variant="default" onClick={open}>
         Create token…
       </Button>
-      <Modal opened={opened} onClose={close} closeOnClickOutside={false} title="Create token" size="lg">
-        {creation.data ? (
-          <Secret response={creation.data} onClose={close} />
-        ) : (
-          <form
-            onSubmit={(event) => {
-              event.preventDefault();
-              creation.mutate(new FormData(event.currentTarget));
-            }}
-          >
-            <Stack gap="sm">
-              <TextInput
-                name="name"
-                label="Name"
-                description="To replace a token, use its name. Clients can then switch and keep their sessions."
-                autoComplete="off"
-                required
-                data-autofocus
-              />
-              <NativeSelect name="seconds" label="Lifetime" data={LIFETIMES} defaultValue={90 * 86_400} />
-              <ErrorNotice error={creation.error} />
-              <Group justify="flex-end" gap="xs">
-                <Button variant="default" onClick={close}>
-                  Cancel
-                </Button>
-                <Button type="submit" loading={creation.isPending}>
-                  Create token
-                </Button>
-              </Group>
-            </Stack>
-          </form>
-        )}
-      </Modal>
+      <Dialog opened={opened} onClose={close} title="Create token" size="lg">
+        <TokenForm create={create} id={id} onClose={close} />
+      </Dialog>
     </>
+  );
+}
+
+interface FormProps {
+  create: (form: FormData) => Promise<CreateTokenResponse>;
+  id: RefObject<string>;
+  onClose: () => void;
+}
+
+/** The secret exists only in the result of the change, which is discarded when the dialog closes (HF-21.6). */
+function TokenForm({ create, id, onClose }: FormProps) {
+  const { submit, result, error } = useChange(create);
+  if (result) return <Secret response={result} onClose={onClose} />;
+  return (
+    <DialogForm
+      action="Create token"
+      onSubmit={submit}
+      error={error}
+      ifUnknown={`Token ${id.current} may exist, but nobody has its secret. Choose Create token again to replace it.`}
+    >
+      <TextInput
+        name="name"
+        label="Name"
+        description="To replace a token, use its name. Clients can then switch and keep their sessions."
+        autoComplete="off"
+        required
+        data-autofocus
+      />
+      <NativeSelect name="seconds" label="Lifetime" data={LIFETIMES} defaultValue={90 * 86_400} />
+    </DialogForm>
   );
 }
 
@@ -88,7 +98,7 @@ function Secret({ response: { token, secret }, onClose }: { response: CreateToke
           Expires: formatTime(token?.expireTime),
         }}
       />
-      <Group justify="flex-end" gap="xs">
+      <DialogButtons>
         {/* Browsers have a clipboard API only for HTTPS and loopback addresses. */}
         {navigator.clipboard && (
           <CopyButton value={secret}>
@@ -102,7 +112,7 @@ function Secret({ response: { token, secret }, onClose }: { response: CreateToke
         <Button variant="default" onClick={onClose}>
           Done
         </Button>
-      </Group>
+      </DialogButtons>
     </Stack>
   );
 }

@@ -1,7 +1,7 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { type ApiToken, AuthService } from "@gen/auth_pb";
-import { Text } from "@mantine/core";
-import { use } from "react";
+import { Text, TextInput } from "@mantine/core";
+import { use, useMemo, useState } from "react";
 import { useAllowed, useIdentity } from "@/api/access";
 import { credentials } from "@/api/credentials";
 import { Refresh, usePage } from "@/api/queries";
@@ -9,11 +9,11 @@ import { call } from "@/api/transport";
 import { Control } from "@/components/Controls";
 import { Clipped } from "@/components/cells";
 import { actionColumn, type Column, DataTable, Pager } from "@/components/DataTable";
-import { Page, Tag } from "@/components/layout";
+import { Page, Panel, Tag } from "@/components/layout";
 import { OtherClusters } from "@/components/OtherClusters";
 import { AuthenticationOff, Empty, Loaded, Notice, ReadTimeContext } from "@/components/states";
 import { lastChange } from "@/lib/clusters";
-import { formatDuration, formatTime } from "@/lib/format";
+import { formatCount, formatDuration, formatTime } from "@/lib/format";
 import { CreateToken } from "./CreateToken";
 
 // The doctor and the alert warn from the same time on (HF-26.11).
@@ -28,14 +28,36 @@ const columns: Column<ApiToken>[] = [
   { title: "Expires", cell: ({ expireTime }) => formatTime(expireTime) },
 ];
 
+const PAGE_SIZE = 50;
+
+const createdAt = ({ createTime }: ApiToken) => (createTime ? timestampMs(createTime) : 0);
+const { compare } = new Intl.Collator();
+const byNameAndAge = (a: ApiToken, b: ApiToken) => compare(a.name, b.name) || createdAt(a) - createdAt(b);
+
+/** A secret finds its token too, because it contains the ID. */
+const matches = ({ id, name, createdBy }: ApiToken, text: string) =>
+  text.includes(id) || [`token:${name}`, id, createdBy].some((value) => value.toLowerCase().includes(text));
+
 export function TokensPage() {
   const mayEdit = useAllowed("admin");
   const identity = useIdentity().data;
-  const [read, paging] = usePage(
+  // The server orders tokens by their random IDs, so all are read. There are at most 20 full responses (HF-15.4).
+  const [read] = usePage(
     AuthService.method.listTokens,
     {},
-    { rows: (response) => response.tokens, refresh: Refresh.slow },
+    { rows: (response) => response.tokens, size: Number.MAX_SAFE_INTEGER, search: "all", refresh: Refresh.slow },
   );
+  // The search is not in the URL, because it may be a pasted secret.
+  const [{ search, page: wanted }, setView] = useState({ search: "", page: 1 });
+  const sorted = useMemo(() => read.data?.rows.toSorted(byNameAndAge) ?? [], [read.data]);
+  const found = sorted.filter((token) => matches(token, search.trim().toLowerCase()));
+  const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));
+  const page = Math.min(wanted, pages);
+  const paging = {
+    page,
+    previous: page > 1 ? () => setView({ search, page: page - 1 }) : undefined,
+    next: page < pages ? () => setView({ search, page: page + 1 }) : undefined,
+  };
   return (
     <Page
       title="API tokens"
@@ -44,19 +66,37 @@ export function TokensPage() {
     >
       {identity?.method === "none" && <AuthenticationOff />}
       <OtherClusters page="tokens" />
-      <div className="card">
+      <Panel
+        title="Tokens"
+        description={
+          read.data &&
+          (search ? `${formatCount(found.length)} of ${formatCount(sorted.length)}` : formatCount(sorted.length))
+        }
+        actions={
+          <TextInput
+            type="search"
+            size="xs"
+            w={260}
+            aria-label="Search tokens"
+            placeholder="Search by principal, ID or creator"
+            autoComplete="off"
+            value={search}
+            onChange={(event) => setView({ search: event.target.value, page: 1 })}
+          />
+        }
+      >
         <Loaded read={read}>
-          {({ rows }) => (
+          {() => (
             <DataTable
-              rows={rows.toSorted((a, b) => a.name.localeCompare(b.name))}
+              rows={found.slice((page - 1) * PAGE_SIZE, page * PAGE_SIZE)}
               rowKey={({ id }) => id}
-              empty={<Empty title="No API tokens" />}
+              empty={<Empty title={search ? "No matching tokens" : "No API tokens"} />}
               columns={[...columns, ...actionColumn<ApiToken>(mayEdit, (token) => <RevokeToken token={token} />)]}
             />
           )}
         </Loaded>
         <Pager paging={paging} />
-      </div>
+      </Panel>
     </Page>
   );
 }
