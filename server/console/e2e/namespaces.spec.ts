@@ -24,13 +24,15 @@ test("an operator follows a namespace to its home", async ({ page, origins }) =>
     await expectAccessible(page);
 
     // HF-30.15
-    holdfast("role set team --subject token:team --rule lock:*");
+    holdfast("role set team --subject token:team --rule lock:* --local");
     await page.goto(`${c1[0]}/ui/roles`);
     await expect(page.getByRole("link", { name: "cluster c2" })).toHaveAttribute("href", `${c2[0]}/ui/roles`);
     await page.getByRole("button", { name: "Edit…" }).click();
     await page.getByRole("button", { name: "Delete…" }).click();
     await page.getByRole("button", { name: "Apply" }).click();
-    await expect(page.getByRole("alert")).toContainText(/The change is incomplete.*but not in cluster c2/);
+    await expect(page.getByRole("main").getByRole("alert")).toContainText(
+      /The change is incomplete.*but not in cluster c2/,
+    );
 
     await page.goto(`${c1[0]}/ui/locks?ns=billing`);
     await page.getByRole("link", { name: "Open this page in cluster c2" }).first().click();
