@@ -85,6 +85,26 @@ test("the killed leader's page offers the other nodes, and recovers when it rest
   await expect(page.getByRole("alert")).toHaveCount(0);
 });
 
+test("a node that hangs is reported within seconds", async ({ page, cluster, signIn }) => {
+  await createChain(cluster, "hang");
+  await signIn("operator", "?ns=hang");
+  const blockers = panel(page, "Blocking now");
+  await expect(blockers).toContainText("exporter");
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+
+  cluster.signal("n1", "SIGSTOP");
+  try {
+    // These texts are shown only until the calls time out.
+    await expect(page.getByRole("banner")).toContainText("Not responding", { timeout: 10_000 });
+    await expect(blockers).toContainText(/Waiting for the node. Showing data from.*exporter/);
+    await expect(page.getByRole("link", { name: "Open this page on n2" })).toBeVisible();
+  } finally {
+    cluster.signal("n1", "SIGCONT");
+  }
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+  await expect(blockers).not.toContainText("Showing data from");
+});
+
 test("without a quorum, the console says so and shows what it still can", async ({ page, cluster, signIn }) => {
   await createChain(cluster, "quorum");
   await signIn("operator", "?ns=quorum");

@@ -138,6 +138,10 @@ export class Cluster {
     if (child?.kill("SIGKILL")) await once(child, "exit");
   }
 
+  signal(name: string, signal: "SIGSTOP" | "SIGCONT") {
+    this.processes.get(name)?.kill(signal);
+  }
+
   async stop() {
     await Promise.all([...this.processes.keys()].map((name) => this.kill(name)));
   }

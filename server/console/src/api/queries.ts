@@ -5,7 +5,7 @@ import { AdminService } from "@gen/admin_pb";
 import { BrowseService } from "@gen/browse_pb";
 import { ClusterService } from "@gen/cluster_pb";
 import { hashKey, QueryClient, type QueryKey, useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { createStore } from "@/lib/store";
 import { credentials } from "./credentials";
 import { isPermanent } from "./errors";
@@ -30,6 +30,23 @@ credentials.subscribe(() => {
   if (!credentials.get().token) queryClient.clear();
 });
 
+/** How long a call may go without a response before the console warns. It keeps waiting until the call times out. */
+const OVERDUE_MS = 3000;
+
+/** Reports whether the call in progress is overdue. `call` identifies it, and is empty if there is none. */
+function useOverdue(call: string) {
+  const [overdue, setOverdue] = useState("");
+  useEffect(() => {
+    if (!call) return;
+    const timer = setTimeout(() => setOverdue(call), OVERDUE_MS);
+    return () => {
+      clearTimeout(timer);
+      setOverdue("");
+    };
+  }, [call]);
+  return call !== "" && overdue === call;
+}
+
 function usePolling<T>(
   queryKey: QueryKey,
   read: (signal: AbortSignal) => Promise<T>,
@@ -44,7 +61,10 @@ function usePolling<T>(
       if (isPaused || isPermanent(state.error)) return false;
       return state.error ? Refresh.fast : interval(state.data);
     },
+    // A hidden tab does not poll, so its data can be of any age.
+    refetchOnWindowFocus: ({ state }) => !isPaused && !isPermanent(state.error) && interval(state.data) !== false,
   });
+  const overdue = useOverdue(query.isFetching ? hashKey([queryKey, query.dataUpdatedAt]) : "");
 
   // TanStack Query clears the error of a query without data while it refetches, which would make
   // the error message flicker.
@@ -52,9 +72,14 @@ function usePolling<T>(
   if (query.error && query.error !== lastError) setLastError(query.error);
   const error = query.isPending && query.errorUpdateCount > 0 ? lastError : query.error;
 
+  const data = isPermanent(error) ? undefined : query.data;
   return {
-    data: isPermanent(error) ? undefined : query.data,
+    data,
     error,
+    /** The call in progress has had no response for several seconds. */
+    overdue,
+    /** `data` may no longer be true, because the attempt to refresh it has failed or is overdue. */
+    stale: data !== undefined && (error !== null || overdue),
     readAt: query.dataUpdatedAt,
     isFetching: query.isFetching,
     refetch: query.refetch,

@@ -73,16 +73,16 @@ function HomeLink({ home }: { home: NamespaceHome }) {
 
 /** Shows that a read is loading, has failed or is out of date. It renders nothing otherwise. */
 export function ReadState<T>({ read }: { read: Read<T> }) {
-  if (!read.error) return read.data ? null : <Loading />;
   const { title, message } = describeError(read.error);
   const home = homeOf(read.error);
   if (home) return <Empty title={title} action={<HomeLink home={home} />} />;
-  if (read.data)
+  if (read.stale)
     return (
-      <Notice tone="warning" title={title}>
+      <Notice tone="warning" title={read.error ? title : "Waiting for the node"}>
         Showing data from {formatTime(read.readAt)}.
       </Notice>
     );
+  if (!read.error) return read.data ? null : <Loading />;
   return (
     <Empty
       title={title}

@@ -31,9 +31,10 @@ export function clusterHealth(status: GetStatusResponse): { tone: Tone; value: s
 }
 
 export function HealthTag() {
-  const { data, error } = useStatus();
+  const { data, error, overdue } = useStatus();
   const links = useLinks();
   if (error) return <Tag tone="danger">Status unknown</Tag>;
+  if (overdue) return <Tag tone="warning">Not responding</Tag>;
   if (!data) return null;
   const { tone, value } = clusterHealth(data);
   return (
@@ -45,7 +46,7 @@ export function HealthTag() {
 
 /** Explains the conditions that affect every page. */
 export function HealthBanner() {
-  const { data: status, error } = useStatus();
+  const { data: status, error, overdue } = useStatus();
   const isPaused = paused.useValue();
   const links = useLinks();
   if (isPaused)
@@ -67,6 +68,13 @@ export function HealthBanner() {
     return (
       <Notice tone="danger" title={reasonOf(error) ? describeError(error).title : "Cannot reach this node"}>
         The console keeps trying. {status && <OtherNodes status={status} />}
+      </Notice>
+    );
+  }
+  if (overdue) {
+    return (
+      <Notice tone="warning" title="This node is not responding">
+        Anything shown here may be out of date. {status && <OtherNodes status={status} />}
       </Notice>
     );
   }

@@ -65,7 +65,7 @@ function Level({ parent, depth }: { parent: string; depth: number }) {
 
   return (
     <>
-      {(!read.data || read.error) && wideRow(<ReadState read={read} />)}
+      {(!read.data || read.stale) && wideRow(<ReadState read={read} />)}
       {read.data?.rows.length === 0 &&
         wideRow(
           depth > 0 ? (
