@@ -1397,6 +1397,14 @@ components:
           format: int64
           description: Request ID of the waiting request.
           pattern: ^[0-9]{1,20}$
+        principal:
+          type: string
+          title: principal
+          description: Principal that owned the session. Set only by ListDeadlocks, if the node still knows it (HF-8.5).
+        sessionMetadata:
+          type: string
+          title: session_metadata
+          description: Metadata of the session. Set like `principal`.
       title: CycleStep
       additionalProperties: false
       description: CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
@@ -3384,6 +3392,52 @@ components:
       title: ListNamespacesResponse
       additionalProperties: false
       description: ListNamespacesResponse is a page of namespaces.
+    holdfast.v1.ListOutagesRequest:
+      type: object
+      properties:
+        namespace:
+          type: string
+          title: namespace
+          description: |-
+            If set, the call is for the cluster that serves this namespace, and requires the `read` action on
+             some name in it. Otherwise it is for the node's own cluster.
+        stale:
+          type: boolean
+          title: stale
+          description: Answer without first catching up with the leader (HF-9.1, HF-15.9).
+      title: ListOutagesRequest
+      additionalProperties: false
+      description: ListOutagesRequest selects a cluster.
+    holdfast.v1.ListOutagesResponse:
+      type: object
+      properties:
+        outages:
+          type: array
+          items:
+            $ref: '#/components/schemas/holdfast.v1.Outage'
+          title: outages
+          description: The latest 1,000 outages of at least 2 s, oldest first.
+        completeSinceMs:
+          type: string
+          title: complete_since_ms
+          format: int64
+          description: Cluster time before which outages may be missing.
+          pattern: ^[0-9]{1,20}$
+        newestTime:
+          title: newest_time
+          description: Time of the last log entry in the node's history. Unset if there is none.
+          $ref: '#/components/schemas/google.protobuf.Timestamp'
+        newestTimeMs:
+          type: string
+          title: newest_time_ms
+          format: int64
+          description: Cluster time of that entry.
+          pattern: ^[0-9]{1,20}$
+      title: ListOutagesResponse
+      additionalProperties: false
+      description: |-
+        ListOutagesResponse relates cluster time to the leader's wall clock. Something that began at cluster
+         time T has the date `newest_time` - (`newest_time_ms` - T), less every outage at or after T.
     holdfast.v1.ListQuotaUsageRequest:
       type: object
       properties:
@@ -3445,6 +3499,13 @@ components:
           description: |-
             If true, the node responds immediately from its local state, which may be out of date. This
              works without a quorum. By default the read is linearizable (HF-9.1).
+        query:
+          type: string
+          title: query
+          description: |-
+            Restricts the list to sessions with this string, ignoring case, in their ID, principal or metadata,
+             or in the metadata of one of their 16 oldest grants or waits. At most 512 bytes. A page can then
+             be short or empty even if more follow.
       title: ListSessionsRequest
       additionalProperties: false
       description: ListSessionsRequest selects a page of sessions.
@@ -3526,6 +3587,17 @@ components:
           description: |-
             If true, the node responds from its local state, which may be out of date. By default the read
              is linearizable (HF-9.1).
+        pageToken:
+          type: string
+          title: page_token
+          description: The `next_page_token` of the previous response. Empty for the first page.
+        sample:
+          type: boolean
+          title: sample
+          description: |-
+            If true, the response is a sample in which a long queue does not hide the others. It has the
+             longest wait of each group, then the second longest of each, and so on. A group is the requests
+             that are held up at the same lock, in the same mode. There is no next page.
       title: ListWaitsRequest
       additionalProperties: false
       description: ListWaitsRequest selects current waits.
@@ -3537,7 +3609,7 @@ components:
           items:
             $ref: '#/components/schemas/holdfast.v1.Wait'
           title: waits
-          description: Waits, longest first. Truncated to 1 MiB.
+          description: Waits, longest first unless they are a sample. Truncated to 1 MiB.
         waitsTotal:
           type: integer
           title: waits_total
@@ -3556,6 +3628,10 @@ components:
           title: cluster
           description: Identity and epoch of the cluster that produced this message.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        nextPageToken:
+          type: string
+          title: next_page_token
+          description: Opaque value to pass as `page_token` to get the next page. Empty on the last page.
       title: ListWaitsResponse
       additionalProperties: false
       description: ListWaitsResponse lists current waits.
@@ -4481,6 +4557,22 @@ components:
           $ref: '#/components/schemas/holdfast.v1.RenewResponse'
       minProperties: 1
       maxProperties: 1
+    holdfast.v1.Outage:
+      type: object
+      properties:
+        timeMs:
+          type: string
+          title: time_ms
+          format: int64
+          description: Cluster time of the last log entry before the outage.
+          pattern: ^[0-9]{1,20}$
+        duration:
+          title: duration
+          description: Length of the outage by the wall clock.
+          $ref: '#/components/schemas/google.protobuf.Duration'
+      title: Outage
+      additionalProperties: false
+      description: Outage is a period that cluster time does not count, because there was no leader.
     holdfast.v1.Outcome:
       type: string
       title: Outcome
@@ -5312,7 +5404,7 @@ components:
         query:
           type: string
           title: query
-          description: String to find anywhere in the full name, 1 to 512 bytes. The case of ASCII letters is ignored.
+          description: String to find anywhere in the full name, 1 to 512 bytes. Case is ignored.
         prefix:
           type: string
           title: prefix
@@ -5421,6 +5513,10 @@ components:
           type: string
           title: principal
           description: Principal that owns the session. Empty if authentication is disabled.
+        matchedMetadata:
+          type: string
+          title: matched_metadata
+          description: Metadata of the grant or wait that matched the `query` of ListSessions, if nothing else did.
       title: SessionInfo
       additionalProperties: false
       description: SessionInfo describes a live session.
@@ -5715,6 +5811,10 @@ components:
           description: |-
             IDs of the grants in which the request is nested, in ascending order (HF-5.4). A request that
              waits for one of them also waits for this request (HF-8.1).
+        groupSize:
+          type: integer
+          title: group_size
+          description: 'In a sample, set for the longest wait of a group: the number of requests in that group.'
       title: Wait
       additionalProperties: false
       description: Wait is a queued request with its direct blockers.
@@ -7513,6 +7613,44 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/holdfast.v1.GetHistoryResponse'
+  /holdfast.v1.HistoryService/ListOutages:
+    post:
+      tags:
+        - HistoryService
+      summary: ListOutages
+      description: |-
+        ListOutages returns the periods in which cluster time stood still, with which an age can be turned
+         into a date (HF-20.8). It fails with INVALID_ARGUMENT if history is disabled on the node.
+      operationId: HistoryService_ListOutages
+      parameters:
+        - name: Connect-Protocol-Version
+          in: header
+          required: false
+          schema:
+            $ref: '#/components/schemas/connect-protocol-version'
+        - name: Connect-Timeout-Ms
+          in: header
+          schema:
+            $ref: '#/components/schemas/connect-timeout-header'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/holdfast.v1.ListOutagesRequest'
+        required: true
+      responses:
+        default:
+          description: Error
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/connect.error'
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/holdfast.v1.ListOutagesResponse'
   /holdfast.v1.LockService/Acquire:
     post:
       tags:

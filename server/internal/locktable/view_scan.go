@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
 // Scans list the children of a name and search for substrings (HF-9.6). They use no index of their own,
@@ -98,7 +100,7 @@ func (ns *namespace) childrenToward(parent string, roots []string, from string, 
 	return locks, ""
 }
 
-// ScanMatches is like ScanChildren for the names in roots that contain query, ignoring ASCII case.
+// ScanMatches is like ScanChildren for the names in roots that contain query, ignoring case.
 func (t *Table) ScanMatches(namespace, query string, roots []string, from string, limit int) (locks []LockSummary, next string) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
@@ -108,9 +110,8 @@ func (t *Table) ScanMatches(namespace, query string, roots []string, from string
 	if len(spans) == 0 {
 		return nil, ""
 	}
-	needle, buf := appendLower(nil, query), make([]byte, 0, MaxNameBytes)
 	locks, next = ns.scan(span{max(spans[0].start, from), spans[0].end}, min(limit, maxScanResults),
-		func(name string) bool { return bytes.Contains(appendLower(buf, name), needle) },
+		matcher(query),
 		func(position string) string { return position })
 	if next == "" && len(spans) > 1 {
 		next = spans[1].start
@@ -132,12 +133,23 @@ func (ns *namespace) spansOf(roots []string, from string) (spans []span) {
 	return spans
 }
 
-func appendLower(to []byte, text string) []byte {
-	for _, c := range []byte(text) {
-		if 'A' <= c && c <= 'Z' {
-			c += 'a' - 'A'
+// matcher returns a function that reports whether a text contains query, ignoring case.
+func matcher(query string) func(text string) bool {
+	needle, buf := appendFolded(nil, query), make([]byte, 0, MaxNameBytes)
+	return func(text string) bool { return bytes.Contains(appendFolded(buf, text), needle) }
+}
+
+// appendFolded goes through upper case, because a letter can have several lower-case forms, such as σ and ς.
+func appendFolded(to []byte, text string) []byte {
+	for _, c := range text {
+		switch {
+		case c >= utf8.RuneSelf:
+			to = utf8.AppendRune(to, unicode.ToLower(unicode.ToUpper(c)))
+		case 'A' <= c && c <= 'Z':
+			to = append(to, byte(c+'a'-'A'))
+		default:
+			to = append(to, byte(c))
 		}
-		to = append(to, c)
 	}
 	return to
 }

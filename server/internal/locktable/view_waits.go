@@ -1,9 +1,12 @@
 package locktable
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"strconv"
+)
 
-// maxWaitScan limits the claims that LongestWaits examines, and the blockers that a list of waits
-// counts.
+// maxWaitScan limits the claims that a list of waits examines, and the blockers that it counts.
 const maxWaitScan = 1 << 15
 
 // WaitView describes a queued request and its direct blockers.
@@ -11,25 +14,100 @@ type WaitView struct {
 	Waiter        WaiterView
 	Blockers      []WaitStep // the first maxBlockers
 	BlockersTotal int
+	GroupSize     int // see SampleWaits
 }
 
-// LongestWaits returns up to limit of the oldest requests with a claim that matches, and the number of
-// all such requests (HF-9.7). If incomplete is true, it examined only the front of the wait order.
-func (t *Table) LongestWaits(namespace string, match func(Claim) bool, limit int) (waits []WaitView, total int, incomplete bool) {
+// WaitList is some of the requests with a claim that matches (HF-9.7).
+type WaitList struct {
+	Waits      []WaitView
+	Total      int  // of all matching requests
+	More       bool // later requests follow on another page
+	Incomplete bool // only the front of the wait order was examined
+}
+
+// LongestWaits lists up to limit of the oldest matching requests that arrived after a position.
+func (t *Table) LongestWaits(namespace string, match func(Claim) bool, after Index, limit int) WaitList {
+	oldest := smallest[*request]{limit: limit, less: func(a, b *request) bool { return a.arrival.before(b.arrival) }}
+	remaining := 0
+	list := t.visitWaits(namespace, match, func(r *request) {
+		if after.before(r.arrival) {
+			oldest.add(r)
+			remaining++
+		}
+	})
+	list.Waits = t.waitViews(oldest.sorted())
+	list.More = len(list.Waits) < remaining
+	return list
+}
+
+// SampleWaits groups the matching requests by where they wait, and takes the oldest from each group in turn.
+// The first of a group has its size.
+func (t *Table) SampleWaits(namespace string, match func(Claim) bool, limit int) WaitList {
+	type member struct {
+		*request
+		group waitGroup
+		rank  int
+	}
+	var members []member
+	list := t.visitWaits(namespace, match, func(r *request) { members = append(members, member{request: r, group: r.waitGroup()}) })
+	slices.SortFunc(members, func(a, b member) int {
+		return cmp.Or(cmp.Compare(a.arrival.Entry, b.arrival.Entry), cmp.Compare(a.arrival.Offset, b.arrival.Offset))
+	})
+	sizes := map[waitGroup]int{}
+	first := smallest[member]{limit: limit, less: func(a, b member) bool {
+		return a.rank < b.rank || a.rank == b.rank && a.arrival.before(b.arrival)
+	}}
+	for _, m := range members {
+		m.rank = sizes[m.group]
+		sizes[m.group]++
+		first.add(m)
+	}
+	members = first.sorted()
+	requests := make([]*request, len(members))
+	for i, m := range members {
+		requests[i] = m.request
+	}
+	list.Waits = t.waitViews(requests)
+	for i, m := range members[:len(list.Waits)] {
+		if m.rank == 0 {
+			list.Waits[i].GroupSize = sizes[m.group]
+		}
+	}
+	return list
+}
+
+func (t *Table) visitWaits(namespace string, match func(Claim) bool, visit func(*request)) (list WaitList) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
-		return nil, 0, false
+		return list
 	}
-	oldest := smallest[*request]{limit: limit, less: func(a, b *request) bool { return a.arrival.before(b.arrival) }}
 	r := ns.order.First
 	for work := 0; r != nil && work < maxWaitScan; r = r.order.Next {
 		work += len(r.named)
 		if slices.ContainsFunc(r.named, match) {
-			oldest.add(r)
-			total++
+			visit(r)
+			list.Total++
 		}
 	}
-	return t.waitViews(oldest.sorted()), total, r != nil
+	list.Incomplete = r != nil
+	return list
+}
+
+// waitGroup is where a request is held up. Requests with the same one wait for the same holders there.
+type waitGroup struct {
+	name string
+	mode Mode
+}
+
+// waitGroup returns the first lock whose holders or tombstones conflict with r, or else its first claim. It
+// reads only counts, because finding the blockers of every request would take quadratic time.
+func (r *request) waitGroup() waitGroup {
+	for i := range r.entries {
+		if qe := &r.entries[i]; !qe.satisfied && qe.lock.conflictingHolds(qe.mode)+qe.lock.delayed.conflicting(qe.mode) > 0 {
+			return waitGroup{qe.lock.name, qe.mode}
+		}
+	}
+	return waitGroup{r.named[0].Name, r.named[0].Mode}
 }
 
 // waitViews describes as many of the requests as the limits on a view allow, and at least one.
@@ -86,4 +164,40 @@ func (s *session) grantViews(limit int) (views []HolderView) {
 		views, entries = append(views, v), entries+len(v.Grant.Claims)
 	}
 	return views
+}
+
+// maxSearchedRequests is how many of a session's grants, and of its waits, MatchSession examines.
+const maxSearchedRequests = 16
+
+// MatchSession reports whether a live session has query in its description or, failing that, in the metadata
+// of a grant or wait, which it then returns (HF-9.1).
+func (t *Table) MatchSession(id SessionID, query string) (metadata string, ok bool) {
+	if query == "" {
+		return "", true
+	}
+	s, match := t.sessions[id], matcher(query)
+	if v := s.view(); match(v.Metadata) || match(v.Principal) || match(strconv.FormatUint(uint64(id), 10)) {
+		return "", true
+	}
+	for _, g := range s.grantViews(maxSearchedRequests) {
+		if match(g.Metadata) {
+			return g.Metadata, true
+		}
+	}
+	for r, n := s.waits.First, 0; r != nil && n < maxSearchedRequests; r, n = r.sessionLinks.Next, n+1 {
+		if r.isQueued() && match(r.Metadata) {
+			return r.Metadata, true
+		}
+	}
+	return "", false
+}
+
+// SessionClient returns the principal and metadata of a session, which may have ended.
+func (t *Table) SessionClient(id SessionID) (principal, metadata string, known bool) {
+	s := t.sessions[id]
+	if s == nil {
+		return "", "", false
+	}
+	v := s.view()
+	return v.Principal, v.Metadata, true
 }

@@ -8,6 +8,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -74,12 +75,12 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 	if err := cmp.Or(namespaceErr, sizeErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	resp := &v1.ListDeadlocksResponse{}
+	resp, forgotten := &v1.ListDeadlocksResponse{}, map[*v1.CycleStep]history.Sighting{}
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
 		visible := func(step locktable.CycleStep) bool { return t.filter.Visible(step.Name) }
 		for _, d := range t.Deadlocks(namespace, math.MaxInt) { // The table retains only 1,000.
 			if len(resp.Deadlocks) < size && slices.ContainsFunc(d.Cycle, visible) {
-				resp.Deadlocks = append(resp.Deadlocks, protoconv.Deadlock(&d, t.Time()))
+				resp.Deadlocks = append(resp.Deadlocks, t.describeDeadlock(&d, forgotten))
 			}
 		}
 		resp.Suspected, resp.SuspectedIncomplete = t.suspectedDeadlocks(size)
@@ -88,6 +89,7 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 	if err != nil {
 		return nil, err
 	}
+	s.recallClients(ctx, resp, forgotten)
 	suspected := protoconv.TruncatePage(resp.Suspected)
 	resp.Suspected, resp.SuspectedIncomplete = suspected, resp.SuspectedIncomplete || len(suspected) < len(resp.Suspected)
 	resp.Deadlocks, resp.Cluster = protoconv.TruncatePage(resp.Deadlocks), s.router.ClusterRef()

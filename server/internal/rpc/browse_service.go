@@ -143,18 +143,28 @@ func (s browseService) scan(
 func (s browseService) ListWaits(ctx context.Context, req *v1.ListWaitsRequest) (*v1.ListWaitsResponse, error) {
 	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
 	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
-	if err := cmp.Or(protoconv.CheckPrefix(req.GetPrefix()), namespaceErr, sizeErr); err != nil {
+	after, tokenErr := protoconv.ParseWaitPageToken(req)
+	if err := cmp.Or(protoconv.CheckPrefix(req.GetPrefix()), namespaceErr, sizeErr, tokenErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
 	resp := &v1.ListWaitsResponse{}
+	var list locktable.WaitList
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, req.GetPrefix()), resp, func(t *tableView) {
-		waits, total, incomplete := t.LongestWaits(namespace, func(c locktable.Claim) bool {
+		match := func(c locktable.Claim) bool {
 			return lockname.InSubtree(c.Name, req.GetPrefix()) && t.filter.Visible(c.Name)
-		}, size)
-		resp.Waits, resp.WaitsTotal, resp.Incomplete = protoconv.Waits(waits, t.Time()), uint32(total), incomplete
+		}
+		if req.GetSample() {
+			list = t.SampleWaits(namespace, match, size)
+		} else {
+			list = t.LongestWaits(namespace, match, after, size)
+		}
+		resp.Waits, resp.WaitsTotal, resp.Incomplete = protoconv.Waits(list.Waits, t.Time()), uint32(list.Total), list.Incomplete
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	resp.Waits, resp.Cluster = protoconv.TruncatePage(resp.Waits), s.router.ClusterRef()
+	if n := len(resp.Waits); !req.GetSample() && (list.More || n < len(list.Waits)) {
+		resp.NextPageToken = protoconv.WaitPageToken(list.Waits[n-1].Waiter.Arrival)
+	}
 	return resp, err
 }
 

@@ -70,6 +70,55 @@ func TestWaitsAreListedByAge(t *testing.T) {
 	}
 }
 
+// HF-9.7: 600 requests wait for the holder of a, half of them below it, and then one for that of b.
+func TestLongQueueHidesNoOtherWait(t *testing.T) {
+	services, _ := newTableServices(603, func(i int) locktable.Command {
+		name := "a"
+		if i > 600 {
+			name = "b"
+		} else if i%2 == 1 {
+			name = fmt.Sprint("a/", i)
+		}
+		return acquireCommand(name, i, locktable.X, fmt.Sprint(i))
+	})
+	s := browseService{services}
+	var got string
+	for _, w := range mustRead(s.ListWaits(t.Context(), &v1.ListWaitsRequest{Sample: true, PageSize: 4, Stale: true})).GetWaits() {
+		got += fmt.Sprintf("%s:%d ", w.GetWaiter().GetMetadata(), w.GetGroupSize())
+	}
+	if want := "1:300 2:300 602:1 3:0 "; got != want {
+		t.Errorf("got the sample %q, want %q", got, want)
+	}
+
+	listed := map[string]int{}
+	for req, more := (&v1.ListWaitsRequest{PageSize: 1000, Stale: true}), true; more; more = req.GetPageToken() != "" {
+		page := mustRead(s.ListWaits(t.Context(), req))
+		for _, w := range page.GetWaits() {
+			if listed[w.GetWaiter().GetMetadata()]++; listed[w.GetWaiter().GetMetadata()] > 1 {
+				t.Fatalf("listed %v twice", w.GetWaiter())
+			}
+		}
+		req.PageToken = page.GetNextPageToken()
+	}
+	if len(listed) != 601 {
+		t.Errorf("the pages have %d waits, want 601", len(listed))
+	}
+}
+
+// HF-9.1, HF-9.6
+func TestSearchesIgnoreCaseInEveryScript(t *testing.T) {
+	s, _ := newTableServices(1, func(int) locktable.Command {
+		return acquireCommand("Émile-ΟΔΟΣ", 0, locktable.X, "Émile-ΟΔΟΣ")
+	})
+	for query, want := range map[string]int{"émile": 1, "ÉMILE": 1, "οδος": 1, "οδοσ": 1, "emile": 0} {
+		locks := mustRead(browseService{s}.SearchLocks(t.Context(), &v1.SearchLocksRequest{Query: query, Stale: true})).GetLocks()
+		sessions := mustRead(sessionService{s}.ListSessions(t.Context(), &v1.ListSessionsRequest{Query: query, Stale: true})).GetSessions()
+		if len(locks) != want || len(sessions) != want || want > 0 && sessions[0].GetMatchedMetadata() != "Émile-ΟΔΟΣ" {
+			t.Errorf("%s: got %v and %v, want %d of each", query, locks, sessions, want)
+		}
+	}
+}
+
 // HF-9.5
 func TestTenantListings(t *testing.T) {
 	n, long := newSecuredNode(), "cert:"+filler(2000)

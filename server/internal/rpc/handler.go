@@ -100,6 +100,7 @@ func (s *Services) Handler() http.Handler {
 		holdfastv1connect.NamespaceServiceGetDirectoryProcedure,
 		holdfastv1connect.StatsServiceGetStatsProcedure,
 		holdfastv1connect.StatsServiceListInversionsProcedure,
+		holdfastv1connect.HistoryServiceListOutagesProcedure,
 		holdfastv1connect.AdminServiceListDeadlocksProcedure)
 	filter.limitReads(admission.NewLimiter(s.Budget, "history requests"), holdfastv1connect.HistoryServiceGetHistoryProcedure)
 	filter.limitReads(admission.NewLimiter(s.Budget, "audit requests"),

@@ -6,6 +6,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
@@ -38,12 +39,34 @@ func (s historyService) GetHistory(ctx context.Context, req *v1.GetHistoryReques
 	return resp, nil
 }
 
+func (s historyService) ListOutages(ctx context.Context, req *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error) {
+	var need guard.Requirement
+	if req.GetNamespace() != "" {
+		namespace, invalid := protoconv.ParseNamespace(req.GetNamespace())
+		if invalid != nil {
+			return nil, apierror.ToConnect(invalid)
+		}
+		need = mayReadPartOf(namespace, "")
+	}
+	if err := s.readTable(ctx, req.GetStale(), need, nil, func(*tableView) {}); err != nil {
+		return nil, err
+	}
+	if s.History == nil {
+		return nil, s.disabled()
+	}
+	return protoconv.Outages(s.History.Outages()), nil
+}
+
+func (s historyService) disabled() error {
+	return apierror.ToConnect(&v1.Error{
+		Reason: apierror.InvalidArgument, Message: "history is disabled on node " + s.NodeID,
+		Hint: "start the node without --history-enabled=false",
+	})
+}
+
 func (s historyService) search(ctx context.Context, query *history.Query, live history.Live) (history.Page, error) {
 	if s.History == nil {
-		return history.Page{}, apierror.ToConnect(&v1.Error{
-			Reason: apierror.InvalidArgument, Message: "history is disabled on node " + s.NodeID,
-			Hint: "start the node without --history-enabled=false",
-		})
+		return history.Page{}, s.disabled()
 	}
 	// The history receives an entry just after the table does.
 	if err := s.router.WaitApplied(ctx, live.Index); err != nil {

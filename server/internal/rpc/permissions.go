@@ -103,7 +103,8 @@ var permissions = map[string]permission{
 	directoryv1connect.DirectoryServiceInspectProcedure:         {action: policy.Admin},
 	directoryv1connect.DirectoryServiceApplyProcedure:           {action: policy.Admin},
 
-	api.HistoryServiceGetHistoryProcedure: checkedByHandler,
+	api.HistoryServiceGetHistoryProcedure:  checkedByHandler,
+	api.HistoryServiceListOutagesProcedure: checkedByHandler,
 
 	api.AuditServiceListAuditRecordsProcedure:    {action: policy.Audit},
 	api.AuditServiceGetAuditCheckpointsProcedure: {action: policy.Audit},

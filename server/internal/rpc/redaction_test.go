@@ -27,7 +27,7 @@ var unredactedFields = map[string][]string{
 	},
 	"the handler requires the monitor action": {"DiagnoseResponse.node_id", "Finding.check", "Finding.message", "Finding.remedy"},
 	"it identifies no lock or owner": {
-		"GetHistoryResponse.node_id", "GetHistoryResponse.next_page_token", "HistoryInterval.result",
+		"GetHistoryResponse.node_id", "GetHistoryResponse.next_page_token", "HistoryInterval.result", "ListWaitsResponse.next_page_token",
 	},
 	"it describes the caller": {
 		"WhoAmIResponse.principal", "WhoAmIResponse.groups", "WhoAmIResponse.method", "CheckAccessResponse.role",
@@ -71,7 +71,8 @@ var unredactedFields = map[string][]string{
 	"the caller may revoke, and therefore read, every claim": {
 		"RequestReleaseResponse.grant Grant.claims Claim.name", "RequestReleaseResponse.grant Grant.release_requested ReleaseNotice.reason",
 	},
-	"the handler returns only freezes that affect a visible lock": {"Freeze.prefix", "Freeze.reason", "Freeze.principal"},
+	"the handler returns only freezes that affect a visible lock":  {"Freeze.prefix", "Freeze.reason", "Freeze.principal"},
+	"the caller owns the session, or may read its whole namespace": {"SessionInfo.matched_metadata"},
 	"the handler returns only visible sessions": {
 		"GetSessionResponse.detail",
 		"SessionInfo.namespace", "SessionInfo.metadata", "SessionInfo.principal", "ListSessionsResponse.next_page_token",

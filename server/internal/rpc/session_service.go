@@ -47,7 +47,11 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 	need, namespaceErr := parseSessionScope(req.GetNamespace())
 	size, sizeErr := protoconv.ParsePageSize(req.GetPageSize())
 	after, tokenErr := protoconv.ParseSessionPageToken(req.GetPageToken())
-	if err := cmp.Or(namespaceErr, sizeErr, tokenErr); err != nil {
+	var queryErr *v1.Error
+	if req.GetQuery() != "" {
+		queryErr = protoconv.CheckQuery(req.GetQuery())
+	}
+	if err := cmp.Or(namespaceErr, sizeErr, tokenErr, queryErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
 	resp, more := &v1.ListSessionsResponse{}, false
@@ -59,16 +63,23 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 		var sessions []locktable.SessionView
 		sessions, more = t.SessionsOf(principal, need.Namespace, after, size)
 		for i := range sessions {
-			resp.Sessions = append(resp.Sessions, protoconv.Session(&sessions[i], t.Time()))
+			after = sessions[i].ID
+			// The caller owns the session or may read its whole namespace, so no metadata is hidden from it.
+			if metadata, ok := t.MatchSession(after, req.GetQuery()); ok {
+				info := protoconv.Session(&sessions[i], t.Time())
+				info.MatchedMetadata, resp.Sessions = metadata, append(resp.Sessions, info)
+			}
 		}
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	if err != nil {
 		return nil, err
 	}
-	if page := protoconv.TruncatePage(resp.Sessions); more || len(page) < len(resp.Sessions) {
+	if page := protoconv.TruncatePage(resp.Sessions); len(page) < len(resp.Sessions) {
 		last := page[len(page)-1].GetSessionId()
 		resp.Sessions, resp.NextPageToken = page, protoconv.SessionPageToken(last)
+	} else if more {
+		resp.NextPageToken = protoconv.SessionPageToken(uint64(after))
 	}
 	resp.Cluster = s.router.ClusterRef()
 	return resp, nil

@@ -261,6 +261,7 @@ var validationCases = map[string]methodCases{
 	"SessionService/ListSessions": {
 		valid: []string{`{}`},
 		bad: slices.Concat([]badRequest{
+			{`{"query":"` + filler(513) + `"}`, invalidArgument, "query", "at most 512 bytes"},
 			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
 			{`{"pageToken":"#"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
 			{`{"pageToken":"bDph"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
@@ -346,8 +347,9 @@ var validationCases = map[string]methodCases{
 		}, badNamespaces(`{"query":"a","namespace":"%s"}`)),
 	},
 	"BrowseService/ListWaits": {
-		valid: []string{`{}`},
+		valid: []string{`{}`, `{"sample":true}`},
 		bad: slices.Concat([]badRequest{
+			{`{"pageToken":"dzp4"}`, invalidArgument, "page_token", "use next_page_token from the previous page"},
 			{`{"pageSize":1001}`, invalidArgument, "page_size", "at most 1000"},
 			{`{"prefix":"` + filler(513) + `"}`, "INVALID_NAME", "prefix", "at most 512 bytes"},
 		}, badNamespaces(`{"namespace":"%s"}`)),
@@ -406,6 +408,7 @@ var validationCases = map[string]methodCases{
 
 	"BackupService/SaveBackup": {valid: []string{`{}`}},
 
+	"HistoryService/ListOutages": {valid: []string{`{}`}, bad: badNamespaces(`{"namespace":"%s"}`)},
 	"HistoryService/GetHistory": {
 		valid: []string{`{"name":"a"}`},
 		bad: slices.Concat([]badRequest{

@@ -41,7 +41,7 @@ func (w *world) liftHolds() bool {
 func (w *world) releaseIdleGrants() bool {
 	var enclosing []locktable.GrantID
 	for _, namespace := range namespaces {
-		waits, _, _ := w.table.LongestWaits(namespace, func(locktable.Claim) bool { return true }, len(w.waiters))
+		waits := w.table.LongestWaits(namespace, func(locktable.Claim) bool { return true }, locktable.Index{}, len(w.waiters)).Waits
 		for _, wait := range waits {
 			for _, parent := range wait.Waiter.Parents {
 				// An owner never waits for itself (HF-8.1), so it must list the parent in all of its requests.

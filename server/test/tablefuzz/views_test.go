@@ -72,7 +72,7 @@ func (w *world) browse(namespace string) {
 		found.Locks = append(found.Locks, protoconv.LockSummary(&matches[i], now))
 	}
 	checkRedacted(found)
-	waits, _, _ := w.table.LongestWaits(namespace, func(c locktable.Claim) bool { return partial.Visible(c.Name) }, pageSize)
+	waits := w.table.LongestWaits(namespace, func(c locktable.Claim) bool { return partial.Visible(c.Name) }, locktable.Index{}, pageSize).Waits
 	checkRedacted(&v1.ListWaitsResponse{Waits: protoconv.Waits(waits, now)})
 	w.table.CurrentWaits(namespace, "", pageSize)
 	w.table.OldestGrants(namespace, "", 2, func(string, locktable.GrantHolder) {})

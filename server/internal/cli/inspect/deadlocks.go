@@ -43,6 +43,7 @@ Use 'holdfast inversions' to find the deadlocks that have not happened yet.`,
 				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListDeadlocksResponse, error) {
 					return n.Admin().ListDeadlocks(ctx, request)
 				})
+				countOutages(cmd.Context(), env, namespace, res)
 				addDeadlocks(list, res)
 				return res, err
 			})

@@ -51,6 +51,7 @@ and what can be done about them. Use 'holdfast waits' to find a request.`,
 			if !res.GetWaiting() && !byRequest {
 				return env.PrintResult(res, "no waiting request for %s %s", output.Printable(args[0]), env.InNamespace())
 			}
+			countOutages(cmd.Context(), env, env.Namespace, res)
 			return printExplanation(env, res)
 		},
 	}

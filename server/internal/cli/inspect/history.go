@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -153,6 +154,10 @@ func historyRow(in *holdfastv1.HistoryInterval) []string {
 	start, end, duration := formatHistoryTime(in.StartTime), formatHistoryTime(in.EndTime), output.Duration(in.Duration)
 	if strings.HasPrefix(end, start[:len(time.DateOnly)]) {
 		end = in.EndTime.AsTime().Local().Format(historyClock)
+	}
+	// The recorded duration is cluster time, which leaves out outages.
+	if elapsed := in.EndTime.AsTime().Sub(in.StartTime.AsTime()); elapsed > in.Duration.AsDuration()+time.Second {
+		duration = output.Duration(durationpb.New(elapsed))
 	}
 	if in.StartEstimated {
 		start = "~" + start

@@ -36,11 +36,12 @@ PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
 			prefix := strings.TrimSuffix(strings.Join(args, ""), "/")
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
 				request := &holdfastv1.ListLocksRequest{Namespace: namespace, Prefix: prefix, Stale: list.Stale}
-				res, err := env.EachLockPage(cmd.Context(), request, limit, func(page []*holdfastv1.Lock) error {
+				res, err := env.EachLockPage(cmd.Context(), request, limit, func(page *holdfastv1.ListLocksResponse) error {
 					if env.Format == output.JSON {
-						return output.AppendJSON(list.JSON(), page)
+						return output.AppendJSON(list.JSON(), page.GetLocks())
 					}
-					for _, l := range page {
+					countOutages(cmd.Context(), env, namespace, page)
+					for _, l := range page.GetLocks() {
 						list.Row(lockRow(l)...)
 					}
 					return nil
@@ -123,6 +124,7 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 			if env.Format == output.JSON {
 				return output.PrintJSON(env.Stdout, res)
 			}
+			countOutages(cmd.Context(), env, env.Namespace, res)
 			err = printLock(env.Stdout, res.GetLock())
 			printCover(env.Stdout, res.GetLock())
 			printControls(env, res.GetLock(), res.GetStamp())

@@ -16,20 +16,24 @@ import (
 func newSessionsCommand(env *cmdutil.Env) *cobra.Command {
 	var stale, all bool
 	cmd := &cobra.Command{
-		Use:     "sessions",
-		Short:   "List sessions",
-		Example: `  holdfast sessions`,
-		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		Use:   "sessions [QUERY]",
+		Short: "List sessions",
+		Long: `List sessions. With QUERY, list those that have it in their ID, principal or metadata,
+or in the metadata of a grant or wait. Case is ignored.`,
+		Example: `  holdfast sessions
+  holdfast sessions backup.sh`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
 			list := output.NewJSONList(env.Stdout, "sessions")
 			var sessions []*holdfastv1.SessionInfo // only for the table, which is sorted
 			fetch := func(namespace string) (*holdfastv1.ListSessionsResponse, error) {
-				request := &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize, Stale: stale}
-				return env.EachSessionPage(cmd.Context(), request, func(page []*holdfastv1.SessionInfo) error {
+				request := &holdfastv1.ListSessionsRequest{Namespace: namespace, Query: strings.Join(args, ""), PageSize: cmdutil.PageSize, Stale: stale}
+				return env.EachSessionPage(cmd.Context(), request, func(page *holdfastv1.ListSessionsResponse) error {
 					if env.Format == output.JSON {
-						return output.AppendJSON(list, page)
+						return output.AppendJSON(list, page.GetSessions())
 					}
-					sessions = append(sessions, page...)
+					countOutages(cmd.Context(), env, namespace, page)
+					sessions = append(sessions, page.GetSessions()...)
 					return nil
 				})
 			}
@@ -67,7 +71,7 @@ func printSessions(env *cmdutil.Env, sessions []*holdfastv1.SessionInfo) error {
 	})
 	t := output.NewTable(env.Stdout, "SESSION", "GRANTS", "WAITING", "TTL", "EXPIRES IN", "AGE", "NAMESPACE", "PRINCIPAL", "METADATA")
 	for _, s := range sessions {
-		metadata := s.GetMetadata()
+		metadata := output.JoinDetails(s.GetMetadata(), s.GetMatchedMetadata())
 		if s.GetImplicit() {
 			metadata = strings.TrimSpace("(implicit) " + metadata)
 		}

@@ -27,7 +27,8 @@ func newWaitsCommand(env *cmdutil.Env) *cobra.Command {
 		Use:   "waits [PREFIX]",
 		Short: "List the longest current waits and their blockers",
 		Long: `List the requests that have waited longest, each with its first blocker.
-Use 'holdfast explain NAME' to follow a chain of blockers to its cause.`,
+With --sample, take them from each blocked lock in turn, so that a long queue does not hide
+the others. Use 'holdfast explain NAME' to follow a chain of blockers to its cause.`,
 		Example: `  holdfast waits
   holdfast waits orders --limit 5`,
 		Args: cobra.MaximumNArgs(1),
@@ -38,17 +39,36 @@ Use 'holdfast explain NAME' to follow a chain of blockers to its cause.`,
 			request.Prefix, request.Stale = strings.TrimSuffix(strings.Join(args, ""), "/"), list.Stale
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
 				request.Namespace = namespace
-				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {
-					return n.Browse().ListWaits(ctx, request)
-				})
+				res, err := fetchWaits(cmd.Context(), env, request)
 				addWaits(list, res)
 				return res, err
 			})
 		},
 	}
 	cmd.Flags().Uint32Var(&request.PageSize, "limit", 20, "maximum number of waits to list in each namespace")
+	cmd.Flags().BoolVar(&request.Sample, "sample", false, "list the longest wait at each blocked lock first")
 	list.AddFlags(cmd)
 	return cmd
+}
+
+// fetchWaits reads pages until it has as many waits as the request's page size. A long queue shortens a page.
+func fetchWaits(ctx context.Context, env *cmdutil.Env, first *holdfastv1.ListWaitsRequest) (*holdfastv1.ListWaitsResponse, error) {
+	var waits []*holdfastv1.Wait
+	for request := proto.CloneOf(first); ; {
+		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {
+			return n.Browse().ListWaits(ctx, request)
+		})
+		if err != nil {
+			return nil, err
+		}
+		countOutages(ctx, env, request.GetNamespace(), page)
+		waits = append(waits, page.GetWaits()...)
+		if page.GetNextPageToken() == "" || len(waits) >= int(first.GetPageSize()) {
+			page.Waits = waits
+			return page, nil
+		}
+		request.PageToken, request.PageSize = page.GetNextPageToken(), first.GetPageSize()-uint32(len(waits))
+	}
 }
 
 func addWaits(list *cmdutil.Listing, res *holdfastv1.ListWaitsResponse) {

@@ -137,7 +137,7 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 	if err != nil {
 		return err
 	}
-	client, err := env.ConnectSDK(conn, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(cmdutil.MetadataForPID("lock", os.Getppid())))
+	client, err := env.ConnectSDK(conn, holdfast.WithTTL(f.ttl), holdfast.WithClientMetadata(jobMetadata(command)))
 	if err != nil {
 		return err
 	}

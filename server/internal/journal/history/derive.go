@@ -21,8 +21,8 @@ func (l *Log) Applied(entry *journal.Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.at = mark{Pos: startOfEntry(effects.Index), Wall: entry.Appended.UnixMicro(), Cluster: effects.Time}
-	if l.at.Pos > l.open.To.Pos && max(l.at.Wall-l.open.To.Wall, l.open.To.Wall-l.at.Wall) > maxClockStep {
-		l.seal() // so that the headers show the step
+	if l.at.Pos > l.open.To.Pos && (max(l.at.Wall-l.open.To.Wall, l.open.To.Wall-l.at.Wall) > maxClockStep || l.at.stalledSince(l.open.To) >= minOutage) {
+		l.seal() // so that the headers show the step or outage
 	}
 	if b := l.open; b.isEmpty() && b.Cause != 0 && l.at.Pos > b.To.Pos { // see Restored
 		b.From.Wall = min(b.From.Wall, l.at.wallAt(b.From.Cluster))

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -54,6 +56,8 @@ type Log struct {
 	stop    context.CancelFunc
 	stopped chan struct{}
 
+	clients *lru.Cache[clientKey, Client]
+
 	files files // its mutex is acquired before mu
 
 	// mu guards the fields below. Applied takes it, so it is never held during I/O.
@@ -96,6 +100,7 @@ func Open(config Config) *Log {
 		encoder:  encoder{sessions: map[locktable.SessionID]int{}},
 		revokers: map[locktable.SessionID]string{},
 	}
+	l.clients, _ = lru.New[clientKey, Client](maxCachedClients) // fails only if the size is not positive
 	l.metrics = newMetrics(l)
 	l.load()
 	l.openAges()

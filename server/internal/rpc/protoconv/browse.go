@@ -2,6 +2,7 @@ package protoconv
 
 import (
 	"cmp"
+	"fmt"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -42,6 +43,25 @@ func (l Listing) Parse(req PageRequest) (position string, size int, err *v1.Erro
 	return position, size, cmp.Or(sizeErr, err)
 }
 
+const waitTokenPrefix = "w:"
+
+// WaitPageToken returns the token for the page that follows the request with the given arrival.
+func WaitPageToken(last locktable.Index) string {
+	return encodePageToken(waitTokenPrefix, fmt.Sprint(last.Entry, last.Offset))
+}
+
+// ParseWaitPageToken returns the arrival after which a page starts, or zero for the first page.
+func ParseWaitPageToken(req *v1.ListWaitsRequest) (after locktable.Index, err *v1.Error) {
+	last, err := decodePageToken(waitTokenPrefix, req.GetPageToken())
+	if last == "" {
+		return after, err
+	}
+	if _, scanErr := fmt.Sscan(last, &after.Entry, &after.Offset); scanErr != nil || req.GetSample() {
+		return after, invalidPageToken()
+	}
+	return after, nil
+}
+
 // CheckParent validates an optional parent field.
 func CheckParent(parent string) *v1.Error {
 	if parent == "" {
@@ -80,7 +100,7 @@ func LockSummary(l *locktable.LockSummary, now locktable.Millis) *v1.LockSummary
 func Waits(waits []locktable.WaitView, now locktable.Millis) (out []*v1.Wait) {
 	for i := range waits {
 		wait := &v1.Wait{Waiter: Waiter(&waits[i].Waiter, now), BlockersTotal: uint32(waits[i].BlockersTotal)}
-		wait.ParentGrantIds = toGrantIDs(waits[i].Waiter.Parents)
+		wait.ParentGrantIds, wait.GroupSize = toGrantIDs(waits[i].Waiter.Parents), uint32(waits[i].GroupSize)
 		for j := range waits[i].Blockers {
 			wait.Blockers = append(wait.Blockers, WaitStep(&waits[i].Blockers[j], now))
 		}

@@ -91,6 +91,15 @@ func HistoryPage(p *history.Page) *v1.GetHistoryResponse {
 	return resp
 }
 
+// Outages converts the outages in a node's history.
+func Outages(o history.Outages) *v1.ListOutagesResponse {
+	resp := &v1.ListOutagesResponse{CompleteSinceMs: o.CompleteSince, NewestTime: optionalTimestamp(o.Newest), NewestTimeMs: o.NewestAt}
+	for _, outage := range o.List {
+		resp.Outages = append(resp.Outages, &v1.Outage{TimeMs: outage.Time, Duration: toDuration(outage.Duration.Milliseconds())})
+	}
+	return resp
+}
+
 func optionalTimestamp(t time.Time) *timestamppb.Timestamp {
 	if t.IsZero() {
 		return nil

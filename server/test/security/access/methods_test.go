@@ -99,7 +99,8 @@ var methodCases = map[string]methodCase{
 	"AuthService/ListTokens":  {allowed: "audit"},
 	"AuthService/RevokeToken": {allowed: "admin", request: `{"id":"$token"}`},
 
-	"HistoryService/GetHistory": {allowed: readers, request: `{"name":"billing/victim"}`},
+	"HistoryService/ListOutages": {allowed: anyone},
+	"HistoryService/GetHistory":  {allowed: readers, request: `{"name":"billing/victim"}`},
 
 	"AuditService/ListAuditRecords":    {allowed: "audit", request: `{"pageSize":1}`},
 	"AuditService/GetAuditCheckpoints": {allowed: "audit"},

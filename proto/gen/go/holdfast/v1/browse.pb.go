@@ -410,7 +410,7 @@ func (x *ListChildrenResponse) GetCluster() *ClusterRef {
 // SearchLocksRequest selects a page of matching locks.
 type SearchLocksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// String to find anywhere in the full name, 1 to 512 bytes. The case of ASCII letters is ignored.
+	// String to find anywhere in the full name, 1 to 512 bytes. Case is ignored.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
 	// Restricts the search to this name and its descendants (HF-1.3). Default: all locks.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -711,7 +711,13 @@ type ListWaitsRequest struct {
 	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// If true, the node responds from its local state, which may be out of date. By default the read
 	// is linearizable (HF-9.1).
-	Stale         bool `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
+	Stale bool `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
+	// The `next_page_token` of the previous response. Empty for the first page.
+	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// If true, the response is a sample in which a long queue does not hide the others. It has the
+	// longest wait of each group, then the second longest of each, and so on. A group is the requests
+	// that are held up at the same lock, in the same mode. There is no next page.
+	Sample        bool `protobuf:"varint,6,opt,name=sample,proto3" json:"sample,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -774,10 +780,24 @@ func (x *ListWaitsRequest) GetStale() bool {
 	return false
 }
 
+func (x *ListWaitsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListWaitsRequest) GetSample() bool {
+	if x != nil {
+		return x.Sample
+	}
+	return false
+}
+
 // ListWaitsResponse lists current waits.
 type ListWaitsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Waits, longest first. Truncated to 1 MiB.
+	// Waits, longest first unless they are a sample. Truncated to 1 MiB.
 	Waits []*Wait `protobuf:"bytes,1,rep,name=waits,proto3" json:"waits,omitempty"`
 	// Number of matching waits, including those omitted from `waits`.
 	WaitsTotal uint32 `protobuf:"varint,2,opt,name=waits_total,json=waitsTotal,proto3" json:"waits_total,omitempty"`
@@ -787,7 +807,9 @@ type ListWaitsResponse struct {
 	// Log position and cluster time of the state that was read.
 	Stamp *Stamp `protobuf:"bytes,4,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// Identity and epoch of the cluster that produced this message.
-	Cluster       *ClusterRef `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// Opaque value to pass as `page_token` to get the next page. Empty on the last page.
+	NextPageToken string `protobuf:"bytes,6,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -857,6 +879,13 @@ func (x *ListWaitsResponse) GetCluster() *ClusterRef {
 	return nil
 }
 
+func (x *ListWaitsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 // Wait is a queued request with its direct blockers.
 type Wait struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -869,8 +898,10 @@ type Wait struct {
 	// IDs of the grants in which the request is nested, in ascending order (HF-5.4). A request that
 	// waits for one of them also waits for this request (HF-8.1).
 	ParentGrantIds []int64 `protobuf:"varint,4,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// In a sample, set for the longest wait of a group: the number of requests in that group.
+	GroupSize     uint32 `protobuf:"varint,5,opt,name=group_size,json=groupSize,proto3" json:"group_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Wait) Reset() {
@@ -929,6 +960,13 @@ func (x *Wait) GetParentGrantIds() []int64 {
 		return x.ParentGrantIds
 	}
 	return nil
+}
+
+func (x *Wait) GetGroupSize() uint32 {
+	if x != nil {
+		return x.GroupSize
+	}
+	return 0
 }
 
 // GetSessionRequest identifies a session.
@@ -1709,12 +1747,15 @@ const file_holdfast_v1_browse_proto_rawDesc = "" +
 	"\rpermits_taken\x18\x15 \x01(\rR\fpermitsTaken\x12#\n" +
 	"\rwaiters_total\x18\x06 \x01(\rR\fwaitersTotal\x12)\n" +
 	"\x10tombstones_total\x18\a \x01(\rR\x0ftombstonesTotal\x128\n" +
-	"\roldest_holder\x18\b \x01(\v2\x13.holdfast.v1.HolderR\foldestHolder\"{\n" +
+	"\roldest_holder\x18\b \x01(\v2\x13.holdfast.v1.HolderR\foldestHolder\"\xb2\x01\n" +
 	"\x10ListWaitsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xda\x01\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x16\n" +
+	"\x06sample\x18\x06 \x01(\bR\x06sample\"\x82\x02\n" +
 	"\x11ListWaitsResponse\x12'\n" +
 	"\x05waits\x18\x01 \x03(\v2\x11.holdfast.v1.WaitR\x05waits\x12\x1f\n" +
 	"\vwaits_total\x18\x02 \x01(\rR\n" +
@@ -1723,12 +1764,15 @@ const file_holdfast_v1_browse_proto_rawDesc = "" +
 	"incomplete\x18\x03 \x01(\bR\n" +
 	"incomplete\x12(\n" +
 	"\x05stamp\x18\x04 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xb7\x01\n" +
+	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12&\n" +
+	"\x0fnext_page_token\x18\x06 \x01(\tR\rnextPageToken\"\xd6\x01\n" +
 	"\x04Wait\x12+\n" +
 	"\x06waiter\x18\x01 \x01(\v2\x13.holdfast.v1.WaiterR\x06waiter\x121\n" +
 	"\bblockers\x18\x02 \x03(\v2\x15.holdfast.v1.WaitStepR\bblockers\x12%\n" +
 	"\x0eblockers_total\x18\x03 \x01(\rR\rblockersTotal\x12(\n" +
-	"\x10parent_grant_ids\x18\x04 \x03(\x03R\x0eparentGrantIds\"\x83\x01\n" +
+	"\x10parent_grant_ids\x18\x04 \x03(\x03R\x0eparentGrantIds\x12\x1d\n" +
+	"\n" +
+	"group_size\x18\x05 \x01(\rR\tgroupSize\"\x83\x01\n" +
 	"\x11GetSessionRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n" +

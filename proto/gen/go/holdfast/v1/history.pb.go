@@ -628,6 +628,191 @@ func (x *HistoryGap) GetEndTime() *timestamppb.Timestamp {
 	return nil
 }
 
+// ListOutagesRequest selects a cluster.
+type ListOutagesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the call is for the cluster that serves this namespace, and requires the `read` action on
+	// some name in it. Otherwise it is for the node's own cluster.
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Answer without first catching up with the leader (HF-9.1, HF-15.9).
+	Stale         bool `protobuf:"varint,2,opt,name=stale,proto3" json:"stale,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOutagesRequest) Reset() {
+	*x = ListOutagesRequest{}
+	mi := &file_holdfast_v1_history_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOutagesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOutagesRequest) ProtoMessage() {}
+
+func (x *ListOutagesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_history_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOutagesRequest.ProtoReflect.Descriptor instead.
+func (*ListOutagesRequest) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_history_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ListOutagesRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListOutagesRequest) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
+}
+
+// ListOutagesResponse relates cluster time to the leader's wall clock. Something that began at cluster
+// time T has the date `newest_time` - (`newest_time_ms` - T), less every outage at or after T.
+type ListOutagesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The latest 1,000 outages of at least 2 s, oldest first.
+	Outages []*Outage `protobuf:"bytes,1,rep,name=outages,proto3" json:"outages,omitempty"`
+	// Cluster time before which outages may be missing.
+	CompleteSinceMs int64 `protobuf:"varint,2,opt,name=complete_since_ms,json=completeSinceMs,proto3" json:"complete_since_ms,omitempty"`
+	// Time of the last log entry in the node's history. Unset if there is none.
+	NewestTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=newest_time,json=newestTime,proto3" json:"newest_time,omitempty"`
+	// Cluster time of that entry.
+	NewestTimeMs  int64 `protobuf:"varint,4,opt,name=newest_time_ms,json=newestTimeMs,proto3" json:"newest_time_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListOutagesResponse) Reset() {
+	*x = ListOutagesResponse{}
+	mi := &file_holdfast_v1_history_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListOutagesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListOutagesResponse) ProtoMessage() {}
+
+func (x *ListOutagesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_history_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListOutagesResponse.ProtoReflect.Descriptor instead.
+func (*ListOutagesResponse) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_history_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListOutagesResponse) GetOutages() []*Outage {
+	if x != nil {
+		return x.Outages
+	}
+	return nil
+}
+
+func (x *ListOutagesResponse) GetCompleteSinceMs() int64 {
+	if x != nil {
+		return x.CompleteSinceMs
+	}
+	return 0
+}
+
+func (x *ListOutagesResponse) GetNewestTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NewestTime
+	}
+	return nil
+}
+
+func (x *ListOutagesResponse) GetNewestTimeMs() int64 {
+	if x != nil {
+		return x.NewestTimeMs
+	}
+	return 0
+}
+
+// Outage is a period that cluster time does not count, because there was no leader.
+type Outage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Cluster time of the last log entry before the outage.
+	TimeMs int64 `protobuf:"varint,1,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// Length of the outage by the wall clock.
+	Duration      *durationpb.Duration `protobuf:"bytes,2,opt,name=duration,proto3" json:"duration,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outage) Reset() {
+	*x = Outage{}
+	mi := &file_holdfast_v1_history_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outage) ProtoMessage() {}
+
+func (x *Outage) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_v1_history_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outage.ProtoReflect.Descriptor instead.
+func (*Outage) Descriptor() ([]byte, []int) {
+	return file_holdfast_v1_history_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Outage) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *Outage) GetDuration() *durationpb.Duration {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
 var File_holdfast_v1_history_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_history_proto_rawDesc = "" +
@@ -681,7 +866,19 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.holdfast.v1.HistoryGapReasonR\x06reason\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime*|\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"H\n" +
+	"\x12ListOutagesRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x14\n" +
+	"\x05stale\x18\x02 \x01(\bR\x05stale\"\xd3\x01\n" +
+	"\x13ListOutagesResponse\x12-\n" +
+	"\aoutages\x18\x01 \x03(\v2\x13.holdfast.v1.OutageR\aoutages\x12*\n" +
+	"\x11complete_since_ms\x18\x02 \x01(\x03R\x0fcompleteSinceMs\x12;\n" +
+	"\vnewest_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"newestTime\x12$\n" +
+	"\x0enewest_time_ms\x18\x04 \x01(\x03R\fnewestTimeMs\"X\n" +
+	"\x06Outage\x12\x17\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x125\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration*|\n" +
 	"\x13HistoryIntervalKind\x12%\n" +
 	"!HISTORY_INTERVAL_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aHISTORY_INTERVAL_KIND_HOLD\x10\x01\x12\x1e\n" +
@@ -694,10 +891,11 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\x1aHISTORY_GAP_REASON_DROPPED\x10\x04\x12\"\n" +
 	"\x1eHISTORY_GAP_REASON_NOT_APPLIED\x10\x05\x12\x1c\n" +
 	"\x18HISTORY_GAP_REASON_MOVED\x10\x06\x12!\n" +
-	"\x1dHISTORY_GAP_REASON_CLOCK_STEP\x10\a2_\n" +
+	"\x1dHISTORY_GAP_REASON_CLOCK_STEP\x10\a2\xb1\x01\n" +
 	"\x0eHistoryService\x12M\n" +
 	"\n" +
-	"GetHistory\x12\x1e.holdfast.v1.GetHistoryRequest\x1a\x1f.holdfast.v1.GetHistoryResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
+	"GetHistory\x12\x1e.holdfast.v1.GetHistoryRequest\x1a\x1f.holdfast.v1.GetHistoryResponse\x12P\n" +
+	"\vListOutages\x12\x1f.holdfast.v1.ListOutagesRequest\x1a .holdfast.v1.ListOutagesResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_holdfast_v1_history_proto_rawDescOnce sync.Once
@@ -712,7 +910,7 @@ func file_holdfast_v1_history_proto_rawDescGZIP() []byte {
 }
 
 var file_holdfast_v1_history_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_holdfast_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_holdfast_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_holdfast_v1_history_proto_goTypes = []any{
 	(HistoryIntervalKind)(0),      // 0: holdfast.v1.HistoryIntervalKind
 	(HistoryGapReason)(0),         // 1: holdfast.v1.HistoryGapReason
@@ -720,32 +918,40 @@ var file_holdfast_v1_history_proto_goTypes = []any{
 	(*GetHistoryResponse)(nil),    // 3: holdfast.v1.GetHistoryResponse
 	(*HistoryInterval)(nil),       // 4: holdfast.v1.HistoryInterval
 	(*HistoryGap)(nil),            // 5: holdfast.v1.HistoryGap
-	(*timestamppb.Timestamp)(nil), // 6: google.protobuf.Timestamp
-	(*Claim)(nil),                 // 7: holdfast.v1.Claim
-	(*durationpb.Duration)(nil),   // 8: google.protobuf.Duration
+	(*ListOutagesRequest)(nil),    // 6: holdfast.v1.ListOutagesRequest
+	(*ListOutagesResponse)(nil),   // 7: holdfast.v1.ListOutagesResponse
+	(*Outage)(nil),                // 8: holdfast.v1.Outage
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
+	(*Claim)(nil),                 // 10: holdfast.v1.Claim
+	(*durationpb.Duration)(nil),   // 11: google.protobuf.Duration
 }
 var file_holdfast_v1_history_proto_depIdxs = []int32{
-	6,  // 0: holdfast.v1.GetHistoryRequest.start_time:type_name -> google.protobuf.Timestamp
-	6,  // 1: holdfast.v1.GetHistoryRequest.end_time:type_name -> google.protobuf.Timestamp
+	9,  // 0: holdfast.v1.GetHistoryRequest.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 1: holdfast.v1.GetHistoryRequest.end_time:type_name -> google.protobuf.Timestamp
 	4,  // 2: holdfast.v1.GetHistoryResponse.intervals:type_name -> holdfast.v1.HistoryInterval
 	5,  // 3: holdfast.v1.GetHistoryResponse.gaps:type_name -> holdfast.v1.HistoryGap
-	6,  // 4: holdfast.v1.GetHistoryResponse.oldest_time:type_name -> google.protobuf.Timestamp
-	6,  // 5: holdfast.v1.GetHistoryResponse.newest_time:type_name -> google.protobuf.Timestamp
+	9,  // 4: holdfast.v1.GetHistoryResponse.oldest_time:type_name -> google.protobuf.Timestamp
+	9,  // 5: holdfast.v1.GetHistoryResponse.newest_time:type_name -> google.protobuf.Timestamp
 	0,  // 6: holdfast.v1.HistoryInterval.kind:type_name -> holdfast.v1.HistoryIntervalKind
-	7,  // 7: holdfast.v1.HistoryInterval.claims:type_name -> holdfast.v1.Claim
-	6,  // 8: holdfast.v1.HistoryInterval.start_time:type_name -> google.protobuf.Timestamp
-	6,  // 9: holdfast.v1.HistoryInterval.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 10: holdfast.v1.HistoryInterval.duration:type_name -> google.protobuf.Duration
+	10, // 7: holdfast.v1.HistoryInterval.claims:type_name -> holdfast.v1.Claim
+	9,  // 8: holdfast.v1.HistoryInterval.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 9: holdfast.v1.HistoryInterval.end_time:type_name -> google.protobuf.Timestamp
+	11, // 10: holdfast.v1.HistoryInterval.duration:type_name -> google.protobuf.Duration
 	1,  // 11: holdfast.v1.HistoryGap.reason:type_name -> holdfast.v1.HistoryGapReason
-	6,  // 12: holdfast.v1.HistoryGap.start_time:type_name -> google.protobuf.Timestamp
-	6,  // 13: holdfast.v1.HistoryGap.end_time:type_name -> google.protobuf.Timestamp
-	2,  // 14: holdfast.v1.HistoryService.GetHistory:input_type -> holdfast.v1.GetHistoryRequest
-	3,  // 15: holdfast.v1.HistoryService.GetHistory:output_type -> holdfast.v1.GetHistoryResponse
-	15, // [15:16] is the sub-list for method output_type
-	14, // [14:15] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 12: holdfast.v1.HistoryGap.start_time:type_name -> google.protobuf.Timestamp
+	9,  // 13: holdfast.v1.HistoryGap.end_time:type_name -> google.protobuf.Timestamp
+	8,  // 14: holdfast.v1.ListOutagesResponse.outages:type_name -> holdfast.v1.Outage
+	9,  // 15: holdfast.v1.ListOutagesResponse.newest_time:type_name -> google.protobuf.Timestamp
+	11, // 16: holdfast.v1.Outage.duration:type_name -> google.protobuf.Duration
+	2,  // 17: holdfast.v1.HistoryService.GetHistory:input_type -> holdfast.v1.GetHistoryRequest
+	6,  // 18: holdfast.v1.HistoryService.ListOutages:input_type -> holdfast.v1.ListOutagesRequest
+	3,  // 19: holdfast.v1.HistoryService.GetHistory:output_type -> holdfast.v1.GetHistoryResponse
+	7,  // 20: holdfast.v1.HistoryService.ListOutages:output_type -> holdfast.v1.ListOutagesResponse
+	19, // [19:21] is the sub-list for method output_type
+	17, // [17:19] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_history_proto_init() }
@@ -760,7 +966,7 @@ func file_holdfast_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_v1_history_proto_rawDesc), len(file_holdfast_v1_history_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   4,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

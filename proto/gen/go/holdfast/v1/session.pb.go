@@ -491,7 +491,11 @@ type ListSessionsRequest struct {
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// If true, the node responds immediately from its local state, which may be out of date. This
 	// works without a quorum. By default the read is linearizable (HF-9.1).
-	Stale         bool `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
+	Stale bool `protobuf:"varint,4,opt,name=stale,proto3" json:"stale,omitempty"`
+	// Restricts the list to sessions with this string, ignoring case, in their ID, principal or metadata,
+	// or in the metadata of one of their 16 oldest grants or waits. At most 512 bytes. A page can then
+	// be short or empty even if more follow.
+	Query         string `protobuf:"bytes,5,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,6 +556,13 @@ func (x *ListSessionsRequest) GetStale() bool {
 		return x.Stale
 	}
 	return false
+}
+
+func (x *ListSessionsRequest) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
 }
 
 // ListSessionsResponse is a page of sessions.
@@ -650,9 +661,11 @@ type SessionInfo struct {
 	// True if the session was opened implicitly by an acquire (HF-4.12).
 	Implicit bool `protobuf:"varint,9,opt,name=implicit,proto3" json:"implicit,omitempty"`
 	// Principal that owns the session. Empty if authentication is disabled.
-	Principal     string `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Principal string `protobuf:"bytes,10,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Metadata of the grant or wait that matched the `query` of ListSessions, if nothing else did.
+	MatchedMetadata string `protobuf:"bytes,11,opt,name=matched_metadata,json=matchedMetadata,proto3" json:"matched_metadata,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SessionInfo) Reset() {
@@ -751,6 +764,13 @@ func (x *SessionInfo) GetImplicit() bool {
 func (x *SessionInfo) GetPrincipal() string {
 	if x != nil {
 		return x.Principal
+	}
+	return ""
+}
+
+func (x *SessionInfo) GetMatchedMetadata() string {
+	if x != nil {
+		return x.MatchedMetadata
 	}
 	return ""
 }
@@ -989,18 +1009,19 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\aabandon\x18\x02 \x01(\bR\aabandon\"s\n" +
 	"\x14CloseSessionResponse\x12(\n" +
 	"\x05stamp\x18\x01 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x02 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x85\x01\n" +
+	"\acluster\x18\x02 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x9b\x01\n" +
 	"\x13ListSessionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x14\n" +
-	"\x05stale\x18\x04 \x01(\bR\x05stale\"\xd1\x01\n" +
+	"\x05stale\x18\x04 \x01(\bR\x05stale\x12\x14\n" +
+	"\x05query\x18\x05 \x01(\tR\x05query\"\xd1\x01\n" +
 	"\x14ListSessionsResponse\x124\n" +
 	"\bsessions\x18\x01 \x03(\v2\x18.holdfast.v1.SessionInfoR\bsessions\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n" +
 	"\x05stamp\x18\x03 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\xe6\x02\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"\x91\x03\n" +
 	"\vSessionInfo\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n" +
@@ -1014,7 +1035,8 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\awaiting\x18\b \x01(\rR\awaiting\x12\x1a\n" +
 	"\bimplicit\x18\t \x01(\bR\bimplicit\x12\x1c\n" +
 	"\tprincipal\x18\n" +
-	" \x01(\tR\tprincipal\"F\n" +
+	" \x01(\tR\tprincipal\x12)\n" +
+	"\x10matched_metadata\x18\v \x01(\tR\x0fmatchedMetadata\"F\n" +
 	"\rEventsRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +

@@ -1178,9 +1178,13 @@ type CycleStep struct {
 	// Mode requested on that name.
 	Mode Mode `protobuf:"varint,4,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
 	// Request ID of the waiting request.
-	RequestId     uint64 `protobuf:"varint,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RequestId uint64 `protobuf:"varint,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Principal that owned the session. Set only by ListDeadlocks, if the node still knows it (HF-8.5).
+	Principal string `protobuf:"bytes,6,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Metadata of the session. Set like `principal`.
+	SessionMetadata string `protobuf:"bytes,7,opt,name=session_metadata,json=sessionMetadata,proto3" json:"session_metadata,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CycleStep) Reset() {
@@ -1246,6 +1250,20 @@ func (x *CycleStep) GetRequestId() uint64 {
 		return x.RequestId
 	}
 	return 0
+}
+
+func (x *CycleStep) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *CycleStep) GetSessionMetadata() string {
+	if x != nil {
+		return x.SessionMetadata
+	}
+	return ""
 }
 
 // Cycle describes a deadlock. Each step waits for the next, and the last waits for the first
@@ -1354,7 +1372,7 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x04take\x18\x14 \x01(\rR\x04take\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x128\n" +
 	"\n" +
-	"expires_in\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\"\x9a\x01\n" +
+	"expires_in\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\"\xe3\x01\n" +
 	"\tCycleStep\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -1362,7 +1380,9 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\x04R\trequestId\"5\n" +
+	"request_id\x18\x05 \x01(\x04R\trequestId\x12\x1c\n" +
+	"\tprincipal\x18\x06 \x01(\tR\tprincipal\x12)\n" +
+	"\x10session_metadata\x18\a \x01(\tR\x0fsessionMetadata\"5\n" +
 	"\x05Cycle\x12,\n" +
 	"\x05steps\x18\x01 \x03(\v2\x16.holdfast.v1.CycleStepR\x05steps*\x9f\x01\n" +
 	"\x04Mode\x12\x14\n" +

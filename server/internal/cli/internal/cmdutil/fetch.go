@@ -11,7 +11,7 @@ const PageSize = 1000
 
 // EachLockPage passes the locks to visit, one page at a time. It returns the last response without its locks. A
 // limit of 0 means none.
-func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int, visit func([]*holdfastv1.Lock) error) (*holdfastv1.ListLocksResponse, error) {
+func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int, visit func(*holdfastv1.ListLocksResponse) error) (*holdfastv1.ListLocksResponse, error) {
 	for count := 0; ; {
 		request.PageSize = PageSize
 		if limit > 0 {
@@ -22,7 +22,7 @@ func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksR
 				return n.Locks().ListLocks(ctx, request)
 			})
 		if err == nil {
-			err = visit(page.GetLocks())
+			err = visit(page)
 		}
 		if err != nil {
 			return nil, err
@@ -38,8 +38,8 @@ func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksR
 // FetchLocks returns all pages as one. A limit of 0 means none.
 func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int) (*holdfastv1.ListLocksResponse, error) {
 	var locks []*holdfastv1.Lock
-	all, err := env.EachLockPage(ctx, request, limit, func(page []*holdfastv1.Lock) error {
-		locks = append(locks, page...)
+	all, err := env.EachLockPage(ctx, request, limit, func(page *holdfastv1.ListLocksResponse) error {
+		locks = append(locks, page.GetLocks()...)
 		return nil
 	})
 	if err == nil {
@@ -54,14 +54,14 @@ func GetDirectory(ctx context.Context, n *Node) (*holdfastv1.GetDirectoryRespons
 }
 
 // EachSessionPage is like EachLockPage for sessions.
-func (env *Env) EachSessionPage(ctx context.Context, request *holdfastv1.ListSessionsRequest, visit func([]*holdfastv1.SessionInfo) error) (*holdfastv1.ListSessionsResponse, error) {
+func (env *Env) EachSessionPage(ctx context.Context, request *holdfastv1.ListSessionsRequest, visit func(*holdfastv1.ListSessionsResponse) error) (*holdfastv1.ListSessionsResponse, error) {
 	for {
 		page, err := Invoke(ctx, env, true,
 			func(ctx context.Context, n *Node) (*holdfastv1.ListSessionsResponse, error) {
 				return n.Sessions().ListSessions(ctx, request)
 			})
 		if err == nil {
-			err = visit(page.GetSessions())
+			err = visit(page)
 		}
 		if err != nil {
 			return nil, err
@@ -77,8 +77,8 @@ func (env *Env) EachSessionPage(ctx context.Context, request *holdfastv1.ListSes
 // FetchSessions returns all pages as one.
 func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) (*holdfastv1.ListSessionsResponse, error) {
 	var sessions []*holdfastv1.SessionInfo
-	all, err := env.EachSessionPage(ctx, request, func(page []*holdfastv1.SessionInfo) error {
-		sessions = append(sessions, page...)
+	all, err := env.EachSessionPage(ctx, request, func(page *holdfastv1.ListSessionsResponse) error {
+		sessions = append(sessions, page.GetSessions()...)
 		return nil
 	})
 	if err == nil {

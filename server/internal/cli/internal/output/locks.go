@@ -128,6 +128,9 @@ func Cycle(c *holdfastv1.Cycle) string {
 		if s.GetName() == redact.Name {
 			owner = "another owner"
 		}
+		if client := JoinDetails(s.GetPrincipal(), s.GetSessionMetadata()); client != "" {
+			owner += " [" + Printable(client) + "]"
+		}
 		parts = append(parts, fmt.Sprintf("%s waits for %s (%s)", owner, Printable(s.GetName()), ModeName(s.GetMode())))
 	}
 	return strings.Join(parts, "; ")

@@ -36,6 +36,9 @@ const (
 	// HistoryServiceGetHistoryProcedure is the fully-qualified name of the HistoryService's GetHistory
 	// RPC.
 	HistoryServiceGetHistoryProcedure = "/holdfast.v1.HistoryService/GetHistory"
+	// HistoryServiceListOutagesProcedure is the fully-qualified name of the HistoryService's
+	// ListOutages RPC.
+	HistoryServiceListOutagesProcedure = "/holdfast.v1.HistoryService/ListOutages"
 )
 
 // HistoryServiceClient is a client for the holdfast.v1.HistoryService service.
@@ -43,6 +46,9 @@ type HistoryServiceClient interface {
 	// GetHistory returns the holds and waits of a lock that overlap a period. It requires the `read`
 	// action on the name, and fails with INVALID_ARGUMENT if history is disabled on the node.
 	GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error)
+	// ListOutages returns the periods in which cluster time stood still, with which an age can be turned
+	// into a date (HF-20.7). It fails with INVALID_ARGUMENT if history is disabled on the node.
+	ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error)
 }
 
 // NewHistoryServiceClient constructs a client for the holdfast.v1.HistoryService service. By
@@ -62,12 +68,19 @@ func NewHistoryServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(historyServiceMethods.ByName("GetHistory")),
 			connect.WithClientOptions(opts...),
 		),
+		listOutages: connect.NewClient[v1.ListOutagesRequest, v1.ListOutagesResponse](
+			httpClient,
+			baseURL+HistoryServiceListOutagesProcedure,
+			connect.WithSchema(historyServiceMethods.ByName("ListOutages")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // historyServiceClient implements HistoryServiceClient.
 type historyServiceClient struct {
-	getHistory *connect.Client[v1.GetHistoryRequest, v1.GetHistoryResponse]
+	getHistory  *connect.Client[v1.GetHistoryRequest, v1.GetHistoryResponse]
+	listOutages *connect.Client[v1.ListOutagesRequest, v1.ListOutagesResponse]
 }
 
 // GetHistory calls holdfast.v1.HistoryService.GetHistory.
@@ -79,11 +92,23 @@ func (c *historyServiceClient) GetHistory(ctx context.Context, req *v1.GetHistor
 	return nil, err
 }
 
+// ListOutages calls holdfast.v1.HistoryService.ListOutages.
+func (c *historyServiceClient) ListOutages(ctx context.Context, req *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error) {
+	response, err := c.listOutages.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // HistoryServiceHandler is an implementation of the holdfast.v1.HistoryService service.
 type HistoryServiceHandler interface {
 	// GetHistory returns the holds and waits of a lock that overlap a period. It requires the `read`
 	// action on the name, and fails with INVALID_ARGUMENT if history is disabled on the node.
 	GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error)
+	// ListOutages returns the periods in which cluster time stood still, with which an age can be turned
+	// into a date (HF-20.7). It fails with INVALID_ARGUMENT if history is disabled on the node.
+	ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error)
 }
 
 // NewHistoryServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -99,10 +124,18 @@ func NewHistoryServiceHandler(svc HistoryServiceHandler, opts ...connect.Handler
 		connect.WithSchema(historyServiceMethods.ByName("GetHistory")),
 		connect.WithHandlerOptions(opts...),
 	)
+	historyServiceListOutagesHandler := connect.NewUnaryHandlerSimple(
+		HistoryServiceListOutagesProcedure,
+		svc.ListOutages,
+		connect.WithSchema(historyServiceMethods.ByName("ListOutages")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.HistoryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case HistoryServiceGetHistoryProcedure:
 			historyServiceGetHistoryHandler.ServeHTTP(w, r)
+		case HistoryServiceListOutagesProcedure:
+			historyServiceListOutagesHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -114,4 +147,8 @@ type UnimplementedHistoryServiceHandler struct{}
 
 func (UnimplementedHistoryServiceHandler) GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.HistoryService.GetHistory is not implemented"))
+}
+
+func (UnimplementedHistoryServiceHandler) ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.HistoryService.ListOutages is not implemented"))
 }

@@ -318,7 +318,7 @@ class CloseSessionResponse(Message[_CloseSessionResponseFields]):
         stamp: Stamp | None
         cluster: ClusterRef | None
 
-_ListSessionsRequestFields: TypeAlias = Literal["namespace", "page_size", "page_token", "stale"]
+_ListSessionsRequestFields: TypeAlias = Literal["namespace", "page_size", "page_token", "stale", "query"]
 
 class ListSessionsRequest(Message[_ListSessionsRequestFields]):
     """
@@ -355,9 +355,17 @@ class ListSessionsRequest(Message[_ListSessionsRequestFields]):
             ```proto
             bool stale = 4;
             ```
+        query:
+            Restricts the list to sessions with this string, ignoring case, in their ID, principal or metadata,
+            or in the metadata of one of their 16 oldest grants or waits. At most 512 bytes. A page can then
+            be short or empty even if more follow.
+
+            ```proto
+            string query = 5;
+            ```
     """
 
-    __slots__ = ("namespace", "page_size", "page_token", "stale")
+    __slots__ = ("namespace", "page_size", "page_token", "stale", "query")
 
     if TYPE_CHECKING:
 
@@ -368,6 +376,7 @@ class ListSessionsRequest(Message[_ListSessionsRequestFields]):
             page_size: int = 0,
             page_token: str = "",
             stale: bool = False,
+            query: str = "",
         ) -> None:
             pass
 
@@ -375,6 +384,7 @@ class ListSessionsRequest(Message[_ListSessionsRequestFields]):
         page_size: int
         page_token: str
         stale: bool
+        query: str
 
 _ListSessionsResponseFields: TypeAlias = Literal["sessions", "next_page_token", "stamp", "cluster"]
 
@@ -433,7 +443,7 @@ class ListSessionsResponse(Message[_ListSessionsResponseFields]):
         stamp: Stamp | None
         cluster: ClusterRef | None
 
-_SessionInfoFields: TypeAlias = Literal["session_id", "namespace", "metadata", "ttl", "expires_in", "age", "grants", "waiting", "implicit", "principal"]
+_SessionInfoFields: TypeAlias = Literal["session_id", "namespace", "metadata", "ttl", "expires_in", "age", "grants", "waiting", "implicit", "principal", "matched_metadata"]
 
 class SessionInfo(Message[_SessionInfoFields]):
     """
@@ -504,9 +514,15 @@ class SessionInfo(Message[_SessionInfoFields]):
             ```proto
             string principal = 10;
             ```
+        matched_metadata:
+            Metadata of the grant or wait that matched the `query` of ListSessions, if nothing else did.
+
+            ```proto
+            string matched_metadata = 11;
+            ```
     """
 
-    __slots__ = ("session_id", "namespace", "metadata", "ttl", "expires_in", "age", "grants", "waiting", "implicit", "principal")
+    __slots__ = ("session_id", "namespace", "metadata", "ttl", "expires_in", "age", "grants", "waiting", "implicit", "principal", "matched_metadata")
 
     if TYPE_CHECKING:
 
@@ -523,6 +539,7 @@ class SessionInfo(Message[_SessionInfoFields]):
             waiting: int = 0,
             implicit: bool = False,
             principal: str = "",
+            matched_metadata: str = "",
         ) -> None:
             pass
 
@@ -536,6 +553,7 @@ class SessionInfo(Message[_SessionInfoFields]):
         waiting: int
         implicit: bool
         principal: str
+        matched_metadata: str
 
 _EventsRequestFields: TypeAlias = Literal["session_id", "cursor"]
 
@@ -758,7 +776,7 @@ class SessionEventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x19holdfast/v1/session.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x91\x01\n\x12OpenSessionRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12\x14\n\x05nonce\x18\x04 \x01(\tR\x05nonce"\xf4\x01\n\x13OpenSessionResponse\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x124\n\tdeadlines\x18\x03 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"J\n\x13RenewSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked"\xa9\x01\n\x14RenewSessionResponse\x124\n\tdeadlines\x18\x01 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"N\n\x13CloseSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n\x07abandon\x18\x02 \x01(\x08R\x07abandon"s\n\x14CloseSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x85\x01\n\x13ListSessionsRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x03 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale"\xd1\x01\n\x14ListSessionsResponse\x124\n\x08sessions\x18\x01 \x03(\x0b2\x18.holdfast.v1.SessionInfoR\x08sessions\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xe6\x02\n\x0bSessionInfo\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12+\n\x03ttl\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x128\n\nexpires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12+\n\x03age\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12\x16\n\x06grants\x18\x07 \x01(\rR\x06grants\x12\x18\n\x07waiting\x18\x08 \x01(\rR\x07waiting\x12\x1a\n\x08implicit\x18\t \x01(\x08R\x08implicit\x12\x1c\n\tprincipal\x18\n \x01(\tR\tprincipal"F\n\rEventsRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06cursor\x18\x02 \x01(\tR\x06cursor"\x93\x04\n\x0eEventsResponse\x121\n\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12.\n\x07outcome\x18\x03 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x04 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12,\n\x05ended\x18\x05 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x07 \x01(\tR\x06detail\x124\n\tdeadlines\x18\x08 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\n \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter*\xd9\x01\n\x10SessionEventKind\x12"\n\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n\x1aSESSION_EVENT_KIND_OUTCOME\x10\x02\x12\x1b\n\x17SESSION_EVENT_KIND_LOST\x10\x03\x12\x1c\n\x18SESSION_EVENT_KIND_ENDED\x10\x04\x12(\n$SESSION_EVENT_KIND_RELEASE_REQUESTED\x10\x052\xa6\x03\n\x0eSessionService\x12P\n\x0bOpenSession\x12\x1f.holdfast.v1.OpenSessionRequest\x1a .holdfast.v1.OpenSessionResponse\x12S\n\x0cRenewSession\x12 .holdfast.v1.RenewSessionRequest\x1a!.holdfast.v1.RenewSessionResponse\x12S\n\x0cCloseSession\x12 .holdfast.v1.CloseSessionRequest\x1a!.holdfast.v1.CloseSessionResponse\x12S\n\x0cListSessions\x12 .holdfast.v1.ListSessionsRequest\x1a!.holdfast.v1.ListSessionsResponse\x12C\n\x06Events\x12\x1a.holdfast.v1.EventsRequest\x1a\x1b.holdfast.v1.EventsResponse0\x01BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x19holdfast/v1/session.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x91\x01\n\x12OpenSessionRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12\x14\n\x05nonce\x18\x04 \x01(\tR\x05nonce"\xf4\x01\n\x13OpenSessionResponse\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x124\n\tdeadlines\x18\x03 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"J\n\x13RenewSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked"\xa9\x01\n\x14RenewSessionResponse\x124\n\tdeadlines\x18\x01 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"N\n\x13CloseSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n\x07abandon\x18\x02 \x01(\x08R\x07abandon"s\n\x14CloseSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9b\x01\n\x13ListSessionsRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x03 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12\x14\n\x05query\x18\x05 \x01(\tR\x05query"\xd1\x01\n\x14ListSessionsResponse\x124\n\x08sessions\x18\x01 \x03(\x0b2\x18.holdfast.v1.SessionInfoR\x08sessions\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x91\x03\n\x0bSessionInfo\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12+\n\x03ttl\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x128\n\nexpires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12+\n\x03age\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12\x16\n\x06grants\x18\x07 \x01(\rR\x06grants\x12\x18\n\x07waiting\x18\x08 \x01(\rR\x07waiting\x12\x1a\n\x08implicit\x18\t \x01(\x08R\x08implicit\x12\x1c\n\tprincipal\x18\n \x01(\tR\tprincipal\x12)\n\x10matched_metadata\x18\x0b \x01(\tR\x0fmatchedMetadata"F\n\rEventsRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06cursor\x18\x02 \x01(\tR\x06cursor"\x93\x04\n\x0eEventsResponse\x121\n\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12.\n\x07outcome\x18\x03 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x04 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12,\n\x05ended\x18\x05 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x07 \x01(\tR\x06detail\x124\n\tdeadlines\x18\x08 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\n \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter*\xd9\x01\n\x10SessionEventKind\x12"\n\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n\x1aSESSION_EVENT_KIND_OUTCOME\x10\x02\x12\x1b\n\x17SESSION_EVENT_KIND_LOST\x10\x03\x12\x1c\n\x18SESSION_EVENT_KIND_ENDED\x10\x04\x12(\n$SESSION_EVENT_KIND_RELEASE_REQUESTED\x10\x052\xa6\x03\n\x0eSessionService\x12P\n\x0bOpenSession\x12\x1f.holdfast.v1.OpenSessionRequest\x1a .holdfast.v1.OpenSessionResponse\x12S\n\x0cRenewSession\x12 .holdfast.v1.RenewSessionRequest\x1a!.holdfast.v1.RenewSessionResponse\x12S\n\x0cCloseSession\x12 .holdfast.v1.CloseSessionRequest\x1a!.holdfast.v1.CloseSessionResponse\x12S\n\x0cListSessions\x12 .holdfast.v1.ListSessionsRequest\x1a!.holdfast.v1.ListSessionsResponse\x12C\n\x06Events\x12\x1a.holdfast.v1.EventsRequest\x1a\x1b.holdfast.v1.EventsResponse0\x01BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         types_pb.desc(),

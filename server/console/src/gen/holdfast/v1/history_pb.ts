@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/v1/history.proto.
  */
 export const file_holdfast_v1_history: GenFile = /*@__PURE__*/
-  fileDesc("Chlob2xkZmFzdC92MS9oaXN0b3J5LnByb3RvEgtob2xkZmFzdC52MSLZAQoRR2V0SGlzdG9yeVJlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEgwKBG5hbWUYAiABKAkSDwoHc3VidHJlZRgDIAEoCBIuCgpzdGFydF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAYgASgNEhIKCnBhZ2VfdG9rZW4YByABKAkSDQoFc3RhbGUYCCABKAgiogIKEkdldEhpc3RvcnlSZXNwb25zZRIvCglpbnRlcnZhbHMYASADKAsyHC5ob2xkZmFzdC52MS5IaXN0b3J5SW50ZXJ2YWwSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCGNvbXBsZXRlGAMgASgIEiUKBGdhcHMYBCADKAsyFy5ob2xkZmFzdC52MS5IaXN0b3J5R2FwEhYKDm9wZW5fdHJ1bmNhdGVkGAUgASgIEg8KB25vZGVfaWQYBiABKAkSLwoLb2xkZXN0X3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC25ld2VzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCLIAwoPSGlzdG9yeUludGVydmFsEi4KBGtpbmQYASABKA4yIC5ob2xkZmFzdC52MS5IaXN0b3J5SW50ZXJ2YWxLaW5kEiIKBmNsYWltcxgCIAMoCzISLmhvbGRmYXN0LnYxLkNsYWltEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD3N0YXJ0X2VzdGltYXRlZBgEIAEoCBIsCghlbmRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoIZHVyYXRpb24YBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDgoGcmVzdWx0GAcgASgJEhIKCnJldm9rZWRfYnkYCCABKAkSDgoGcmVhc29uGAkgASgJEhEKCXByaW5jaXBhbBgKIAEoCRISCgpzZXNzaW9uX2lkGAsgASgEEhgKEHNlc3Npb25fbWV0YWRhdGEYDCABKAkSDQoFb3duZXIYDSABKAkSEAoIbWV0YWRhdGEYDiABKAkSEAoIZ3JhbnRfaWQYDyABKAMSFQoNZmVuY2luZ190b2tlbhgQIAEoAyKZAQoKSGlzdG9yeUdhcBItCgZyZWFzb24YASABKA4yHS5ob2xkZmFzdC52MS5IaXN0b3J5R2FwUmVhc29uEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCp8ChNIaXN0b3J5SW50ZXJ2YWxLaW5kEiUKIUhJU1RPUllfSU5URVJWQUxfS0lORF9VTlNQRUNJRklFRBAAEh4KGkhJU1RPUllfSU5URVJWQUxfS0lORF9IT0xEEAESHgoaSElTVE9SWV9JTlRFUlZBTF9LSU5EX1dBSVQQAiqhAgoQSGlzdG9yeUdhcFJlYXNvbhIiCh5ISVNUT1JZX0dBUF9SRUFTT05fVU5TUEVDSUZJRUQQABIgChxISVNUT1JZX0dBUF9SRUFTT05fUkVURU5USU9OEAESHwobSElTVE9SWV9HQVBfUkVBU09OX1NOQVBTSE9UEAISIQodSElTVE9SWV9HQVBfUkVBU09OX0NPUlJVUFRJT04QAxIeChpISVNUT1JZX0dBUF9SRUFTT05fRFJPUFBFRBAEEiIKHkhJU1RPUllfR0FQX1JFQVNPTl9OT1RfQVBQTElFRBAFEhwKGEhJU1RPUllfR0FQX1JFQVNPTl9NT1ZFRBAGEiEKHUhJU1RPUllfR0FQX1JFQVNPTl9DTE9DS19TVEVQEAcyXwoOSGlzdG9yeVNlcnZpY2USTQoKR2V0SGlzdG9yeRIeLmhvbGRmYXN0LnYxLkdldEhpc3RvcnlSZXF1ZXN0Gh8uaG9sZGZhc3QudjEuR2V0SGlzdG9yeVJlc3BvbnNlQkZaRGdpdGh1Yi5jb20vaG9sZGZhc3QtZGV2L2hvbGRmYXN0L3Byb3RvL2dlbi9nby9ob2xkZmFzdC92MTtob2xkZmFzdHYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
+  fileDesc("Chlob2xkZmFzdC92MS9oaXN0b3J5LnByb3RvEgtob2xkZmFzdC52MSLZAQoRR2V0SGlzdG9yeVJlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEgwKBG5hbWUYAiABKAkSDwoHc3VidHJlZRgDIAEoCBIuCgpzdGFydF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAYgASgNEhIKCnBhZ2VfdG9rZW4YByABKAkSDQoFc3RhbGUYCCABKAgiogIKEkdldEhpc3RvcnlSZXNwb25zZRIvCglpbnRlcnZhbHMYASADKAsyHC5ob2xkZmFzdC52MS5IaXN0b3J5SW50ZXJ2YWwSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCGNvbXBsZXRlGAMgASgIEiUKBGdhcHMYBCADKAsyFy5ob2xkZmFzdC52MS5IaXN0b3J5R2FwEhYKDm9wZW5fdHJ1bmNhdGVkGAUgASgIEg8KB25vZGVfaWQYBiABKAkSLwoLb2xkZXN0X3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC25ld2VzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCLIAwoPSGlzdG9yeUludGVydmFsEi4KBGtpbmQYASABKA4yIC5ob2xkZmFzdC52MS5IaXN0b3J5SW50ZXJ2YWxLaW5kEiIKBmNsYWltcxgCIAMoCzISLmhvbGRmYXN0LnYxLkNsYWltEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD3N0YXJ0X2VzdGltYXRlZBgEIAEoCBIsCghlbmRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoIZHVyYXRpb24YBiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDgoGcmVzdWx0GAcgASgJEhIKCnJldm9rZWRfYnkYCCABKAkSDgoGcmVhc29uGAkgASgJEhEKCXByaW5jaXBhbBgKIAEoCRISCgpzZXNzaW9uX2lkGAsgASgEEhgKEHNlc3Npb25fbWV0YWRhdGEYDCABKAkSDQoFb3duZXIYDSABKAkSEAoIbWV0YWRhdGEYDiABKAkSEAoIZ3JhbnRfaWQYDyABKAMSFQoNZmVuY2luZ190b2tlbhgQIAEoAyKZAQoKSGlzdG9yeUdhcBItCgZyZWFzb24YASABKA4yHS5ob2xkZmFzdC52MS5IaXN0b3J5R2FwUmVhc29uEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCI2ChJMaXN0T3V0YWdlc1JlcXVlc3QSEQoJbmFtZXNwYWNlGAEgASgJEg0KBXN0YWxlGAIgASgIIp8BChNMaXN0T3V0YWdlc1Jlc3BvbnNlEiQKB291dGFnZXMYASADKAsyEy5ob2xkZmFzdC52MS5PdXRhZ2USGQoRY29tcGxldGVfc2luY2VfbXMYAiABKAMSLwoLbmV3ZXN0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDm5ld2VzdF90aW1lX21zGAQgASgDIkYKBk91dGFnZRIPCgd0aW1lX21zGAEgASgDEisKCGR1cmF0aW9uGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uKnwKE0hpc3RvcnlJbnRlcnZhbEtpbmQSJQohSElTVE9SWV9JTlRFUlZBTF9LSU5EX1VOU1BFQ0lGSUVEEAASHgoaSElTVE9SWV9JTlRFUlZBTF9LSU5EX0hPTEQQARIeChpISVNUT1JZX0lOVEVSVkFMX0tJTkRfV0FJVBACKqECChBIaXN0b3J5R2FwUmVhc29uEiIKHkhJU1RPUllfR0FQX1JFQVNPTl9VTlNQRUNJRklFRBAAEiAKHEhJU1RPUllfR0FQX1JFQVNPTl9SRVRFTlRJT04QARIfChtISVNUT1JZX0dBUF9SRUFTT05fU05BUFNIT1QQAhIhCh1ISVNUT1JZX0dBUF9SRUFTT05fQ09SUlVQVElPThADEh4KGkhJU1RPUllfR0FQX1JFQVNPTl9EUk9QUEVEEAQSIgoeSElTVE9SWV9HQVBfUkVBU09OX05PVF9BUFBMSUVEEAUSHAoYSElTVE9SWV9HQVBfUkVBU09OX01PVkVEEAYSIQodSElTVE9SWV9HQVBfUkVBU09OX0NMT0NLX1NURVAQBzKxAQoOSGlzdG9yeVNlcnZpY2USTQoKR2V0SGlzdG9yeRIeLmhvbGRmYXN0LnYxLkdldEhpc3RvcnlSZXF1ZXN0Gh8uaG9sZGZhc3QudjEuR2V0SGlzdG9yeVJlc3BvbnNlElAKC0xpc3RPdXRhZ2VzEh8uaG9sZGZhc3QudjEuTGlzdE91dGFnZXNSZXF1ZXN0GiAuaG9sZGZhc3QudjEuTGlzdE91dGFnZXNSZXNwb25zZUJGWkRnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvdjE7aG9sZGZhc3R2MWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_holdfast_v1_types]);
 
 /**
  * GetHistoryRequest selects a lock and a period. To ask about an instant, set both times to it.
@@ -331,6 +331,106 @@ export const HistoryGapSchema: GenMessage<HistoryGap> = /*@__PURE__*/
   messageDesc(file_holdfast_v1_history, 3);
 
 /**
+ * ListOutagesRequest selects a cluster.
+ *
+ * @generated from message holdfast.v1.ListOutagesRequest
+ */
+export type ListOutagesRequest = Message<"holdfast.v1.ListOutagesRequest"> & {
+  /**
+   * If set, the call is for the cluster that serves this namespace, and requires the `read` action on
+   * some name in it. Otherwise it is for the node's own cluster.
+   *
+   * @generated from field: string namespace = 1;
+   */
+  namespace: string;
+
+  /**
+   * Answer without first catching up with the leader (HF-9.1, HF-15.9).
+   *
+   * @generated from field: bool stale = 2;
+   */
+  stale: boolean;
+};
+
+/**
+ * Describes the message holdfast.v1.ListOutagesRequest.
+ * Use `create(ListOutagesRequestSchema)` to create a new message.
+ */
+export const ListOutagesRequestSchema: GenMessage<ListOutagesRequest> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_history, 4);
+
+/**
+ * ListOutagesResponse relates cluster time to the leader's wall clock. Something that began at cluster
+ * time T has the date `newest_time` - (`newest_time_ms` - T), less every outage at or after T.
+ *
+ * @generated from message holdfast.v1.ListOutagesResponse
+ */
+export type ListOutagesResponse = Message<"holdfast.v1.ListOutagesResponse"> & {
+  /**
+   * The latest 1,000 outages of at least 2 s, oldest first.
+   *
+   * @generated from field: repeated holdfast.v1.Outage outages = 1;
+   */
+  outages: Outage[];
+
+  /**
+   * Cluster time before which outages may be missing.
+   *
+   * @generated from field: int64 complete_since_ms = 2;
+   */
+  completeSinceMs: bigint;
+
+  /**
+   * Time of the last log entry in the node's history. Unset if there is none.
+   *
+   * @generated from field: google.protobuf.Timestamp newest_time = 3;
+   */
+  newestTime?: Timestamp | undefined;
+
+  /**
+   * Cluster time of that entry.
+   *
+   * @generated from field: int64 newest_time_ms = 4;
+   */
+  newestTimeMs: bigint;
+};
+
+/**
+ * Describes the message holdfast.v1.ListOutagesResponse.
+ * Use `create(ListOutagesResponseSchema)` to create a new message.
+ */
+export const ListOutagesResponseSchema: GenMessage<ListOutagesResponse> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_history, 5);
+
+/**
+ * Outage is a period that cluster time does not count, because there was no leader.
+ *
+ * @generated from message holdfast.v1.Outage
+ */
+export type Outage = Message<"holdfast.v1.Outage"> & {
+  /**
+   * Cluster time of the last log entry before the outage.
+   *
+   * @generated from field: int64 time_ms = 1;
+   */
+  timeMs: bigint;
+
+  /**
+   * Length of the outage by the wall clock.
+   *
+   * @generated from field: google.protobuf.Duration duration = 2;
+   */
+  duration?: Duration | undefined;
+};
+
+/**
+ * Describes the message holdfast.v1.Outage.
+ * Use `create(OutageSchema)` to create a new message.
+ */
+export const OutageSchema: GenMessage<Outage> = /*@__PURE__*/
+  messageDesc(file_holdfast_v1_history, 6);
+
+/**
  * HistoryIntervalKind distinguishes holds from waits.
  *
  * @generated from enum holdfast.v1.HistoryIntervalKind
@@ -452,6 +552,17 @@ export const HistoryService: GenService<{
     methodKind: "unary";
     input: typeof GetHistoryRequestSchema;
     output: typeof GetHistoryResponseSchema;
+  },
+  /**
+   * ListOutages returns the periods in which cluster time stood still, with which an age can be turned
+   * into a date (HF-20.7). It fails with INVALID_ARGUMENT if history is disabled on the node.
+   *
+   * @generated from rpc holdfast.v1.HistoryService.ListOutages
+   */
+  listOutages: {
+    methodKind: "unary";
+    input: typeof ListOutagesRequestSchema;
+    output: typeof ListOutagesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_holdfast_v1_history, 0);
