@@ -77,6 +77,15 @@ export class Cluster {
     return readFileSync(path.join(this.dir, "n1/ca.crt"));
   }
 
+  /** The variables with which the CLI connects as a user. */
+  environment(user: User) {
+    return {
+      HOLDFAST_ENDPOINTS: this.nodes[0].url,
+      HOLDFAST_CACERT: path.join(this.dir, "n1/ca.crt"),
+      HOLDFAST_AUTH_TOKEN: this.tokens[user],
+    };
+  }
+
   /** The hashes of the nodes' public keys, in the format of Chromium's flags. */
   get publicKeyHashes() {
     return this.nodes.map(({ name }) => {

@@ -4,6 +4,8 @@ import { createConnectQueryKey } from "@connectrpc/connect-query";
 import { AdminService } from "@gen/admin_pb";
 import { BrowseService } from "@gen/browse_pb";
 import { ClusterService } from "@gen/cluster_pb";
+import { HistoryService } from "@gen/history_pb";
+import type { Stamp } from "@gen/types_pb";
 import { hashKey, QueryClient, type QueryKey, useQuery } from "@tanstack/react-query";
 import { useEffect, useState } from "react";
 import { createStore } from "@/lib/store";
@@ -116,7 +118,7 @@ interface PageOptions<I extends DescMessage, R, Row> {
   rows: (response: R) => Row[];
   size?: number;
   refresh?: Refresh;
-  /** Identifies the filter that `rows` applies. Calls then ask for the largest pages, so a page can exceed `size`. */
+  /** Identifies a filter that drops most rows. Calls then ask for the largest pages, so a page can exceed `size`. */
   search?: string;
   /** Request fields that depend on the current time. `key` stands for them in the query key. */
   relative?: { key: number; input: () => MessageInitShape<I> };
@@ -126,7 +128,7 @@ interface PageOptions<I extends DescMessage, R, Row> {
  * Reads one page of a list. The server bounds its work per call and can return short or empty
  * responses, so a page may take several calls. A change of `input` returns to the first page.
  */
-export function usePage<I extends DescMessage, R extends Message & { nextPageToken: string }, Row>(
+export function usePage<I extends DescMessage, R extends Message & { nextPageToken: string; stamp?: Stamp }, Row>(
   method: DescMethodUnary<I, GenMessage<R>>,
   input: MessageInitShape<I>,
   { rows: rowsOf, size = 50, refresh = Refresh.fast, search, relative }: PageOptions<I, R, Row>,
@@ -152,7 +154,7 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
       rows.push(...rowsOf(response));
       pageToken = response.nextPageToken;
     } while (pageToken && rows.length < size && responses.length < MAX_CALLS_PER_PAGE);
-    return { rows, responses, nextPageToken: pageToken };
+    return { rows, responses, nextPageToken: pageToken, stamp: responses[0]?.stamp };
   };
   // A page that takes many calls is expensive for the node, so it is polled less often.
   const read = usePolling(
@@ -171,6 +173,7 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
 }
 
 export const useStatus = () => useRead(ClusterService.method.getStatus, {});
+export const useOutages = () => useRead(HistoryService.method.listOutages, {}, Refresh.medium);
 export const useNamespaces = () => useRead(BrowseService.method.listNamespaces, { pageSize: 1000 }, Refresh.medium);
 
 /** The freezes of a namespace, ordered by prefix. The list is empty until it has been read. */

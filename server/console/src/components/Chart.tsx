@@ -61,8 +61,17 @@ function plotOptions(spec: ChartSpec, width: number, dark: boolean): uPlot.Optio
   };
 }
 
-/** A time series chart. `data` has the times, and then one array per series. `spec` must be a constant. */
-export function Chart({ spec, data }: { spec: ChartSpec; data: [number[], ...(number | null)[][]] }) {
+interface Props {
+  /** Must be a constant. */
+  spec: ChartSpec;
+  /** The times, and then one array per series. */
+  data: [number[], ...(number | null)[][]];
+  /** The value of each series over the whole period. The legend shows these unless the pointer is on the chart. */
+  overall: (number | null)[];
+}
+
+/** A time series chart. */
+export function Chart({ spec, data, overall }: Props) {
   const { ref, width } = useElementSize<HTMLDivElement>();
   const container = useRef<HTMLDivElement>(null);
   const dark = useComputedColorScheme() === "dark";
@@ -79,7 +88,9 @@ export function Chart({ spec, data }: { spec: ChartSpec; data: [number[], ...(nu
   }, [spec, width, dark]);
   useEffect(() => plot?.setData(data), [plot, data]);
 
-  const [time, ...values] = data.map((column) => column.at(hovered ?? -1) ?? undefined);
+  const [time, ...values] = (
+    typeof hovered === "number" ? data.map((column) => column[hovered]) : [null, ...overall]
+  ).map((value) => value ?? undefined);
   return (
     <div ref={ref}>
       <Box ref={container} h={HEIGHT} role="img" aria-label={`Chart: ${spec.title}`} />
@@ -90,7 +101,7 @@ export function Chart({ spec, data }: { spec: ChartSpec; data: [number[], ...(nu
             {label} <b>{values[index] === undefined ? NONE : spec.format(values[index])}</b>
           </Group>
         ))}
-        <Box ml="auto">{formatTime(time)}</Box>
+        <Box ml="auto">{time === undefined ? "Overall" : formatTime(time)}</Box>
       </Group>
     </div>
   );

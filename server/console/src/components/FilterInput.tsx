@@ -1,5 +1,6 @@
 import { TextInput, type TextInputProps } from "@mantine/core";
 import { useEffect, useState } from "react";
+import { queryClient } from "@/api/queries";
 import { useParam } from "@/lib/location";
 
 /** Edits a URL parameter. It applies on Enter or blur, because the server rejects half-typed names. */
@@ -17,7 +18,12 @@ export function FilterInput({ param, ...props }: { param: string } & TextInputPr
       value={draft}
       onChange={(event) => setDraft(event.target.value)}
       onBlur={apply}
-      onKeyDown={(event) => event.key === "Enter" && apply()}
+      onKeyDown={(event) => {
+        if (event.key !== "Enter") return;
+        // Searches are not polled, so repeating one must read it again.
+        if (draft.trim() === value) queryClient.invalidateQueries();
+        apply();
+      }}
     />
   );
 }

@@ -7,7 +7,7 @@ import { Scroll, type Tone } from "./layout";
 export interface GraphNode {
   id: string;
   tone: Tone;
-  status: string;
+  status: ReactNode;
   content: ReactNode;
 }
 
@@ -44,27 +44,43 @@ function port(node: Point, toward: Point, inset: number): Point {
   return { x: node.x + Math.sign(toward.x - node.x) * (NODE_SIZE.width / 2 + inset), y: node.y + offset };
 }
 
+interface Props {
+  label: string;
+  nodes: GraphNode[];
+  edges: GraphEdge[];
+  /** Puts the owners at which the arrows end at the top left, which is in view however large the graph is. */
+  rootsFirst?: boolean;
+}
+
 /** Draws owners from left to right. Nodes and labels are HTML, so they are ordinary text and links. */
-export function Graph({ label, nodes, edges }: { label: string; nodes: GraphNode[]; edges: GraphEdge[] }) {
+export function Graph({ label, nodes, edges, rootsFirst }: Props) {
   const arrow = useId();
   const graph = new graphlib.Graph({ multigraph: true });
-  graph.setGraph({ rankdir: "LR", nodesep: 14, ranksep: 64, marginx: 16, marginy: 20 });
+  graph.setGraph({
+    rankdir: "LR",
+    align: rootsFirst ? "UL" : undefined,
+    nodesep: 14,
+    ranksep: 64,
+    marginx: 16,
+    marginy: 20,
+  });
   for (const node of nodes) graph.setNode(node.id, { ...NODE_SIZE });
   // The holders for which an owner waits can include itself, if it has some permits of a semaphore.
-  for (const edge of edges.filter(({ from, to }) => from !== to))
-    graph.setEdge(edge.from, edge.to, { ...LABEL_SIZE, labelpos: "c" }, edge.lock);
+  for (const { from, to, lock } of edges.filter(({ from, to }) => from !== to))
+    graph.setEdge(rootsFirst ? to : from, rootsFirst ? from : to, { ...LABEL_SIZE, labelpos: "c" }, lock);
   layout(graph);
 
   const { width, height } = graph.graph();
   const routes = graph.edges().map((edge) => {
     const { x, y, points } = graph.edge(edge);
+    const [from, to] = (rootsFirst ? [edge.w, edge.v] : [edge.v, edge.w]).map((id) => graph.node(id));
     // An edge runs horizontally behind its label.
-    const reach = Math.sign(graph.node(edge.w).x - graph.node(edge.v).x) * (LABEL_SIZE.width / 2 - 15);
-    const bends = points.slice(1, -1).flatMap((point: Point) => [
+    const reach = Math.sign(to.x - from.x) * (LABEL_SIZE.width / 2 - 15);
+    const bends = (rootsFirst ? points.toReversed() : points).slice(1, -1).flatMap((point: Point) => [
       { ...point, x: point.x - reach },
       { ...point, x: point.x + reach },
     ]);
-    const path = curve([port(graph.node(edge.v), bends[0], 0), ...bends, port(graph.node(edge.w), bends.at(-1), 7)]);
+    const path = curve([port(from, bends[0], 0), ...bends, port(to, bends.at(-1), 7)]);
     return { key: JSON.stringify(edge), lock: edge.name ?? "", x, y, path };
   });
   return (

@@ -1,7 +1,8 @@
 import { type SessionInfo, SessionService } from "@gen/session_pb";
 import { Refresh, usePage } from "@/api/queries";
 import { formatCount, formatDuration, formatTime, millis, NONE } from "@/lib/format";
-import { Who } from "./cells";
+import { Elapsed } from "./Age";
+import { Clipped, QueryContext, Who } from "./cells";
 import { type Column, DataTable, Pager } from "./DataTable";
 import { Footnote, Tag } from "./layout";
 import { Empty, Loaded } from "./states";
@@ -10,7 +11,15 @@ import { Empty, Loaded } from "./states";
 export const isAtRisk = (session: SessionInfo) => millis(session.expiresIn) < millis(session.ttl) / 3;
 
 const columns: Column<SessionInfo>[] = [
-  { title: "Client", cell: (session) => <Who client={{ ...session, sessionMetadata: session.metadata }} /> },
+  {
+    title: "Client",
+    cell: (session) => (
+      <>
+        <Who client={{ ...session, sessionMetadata: session.metadata }} />
+        <Clipped text={session.matchedMetadata} secondary />
+      </>
+    ),
+  },
   { title: "Session ID", cell: ({ sessionId }) => <span className="mono">{sessionId}</span> },
   {
     title: "State",
@@ -22,7 +31,7 @@ const columns: Column<SessionInfo>[] = [
     right: true,
     cell: ({ waiting }) => (waiting > 0 ? <Tag tone="warning">{formatCount(waiting)}</Tag> : NONE),
   },
-  { title: "Age", right: true, cell: ({ age }) => formatDuration(age) },
+  { title: "Age", right: true, cell: ({ age }) => <Elapsed age={age} /> },
   { title: "Expires in", right: true, cell: ({ expiresIn }) => formatDuration(expiresIn) },
   { title: "TTL", right: true, cell: ({ ttl }) => formatDuration(ttl) },
 ];
@@ -31,16 +40,14 @@ const MAX_ROWS = 100;
 
 const namespaceColumn: Column<SessionInfo> = { title: "Namespace", cell: ({ namespace }) => namespace };
 
-/** Lists the sessions of a namespace, or of all for `*`, whose metadata, principal or ID contains `search`. */
+/** Lists the sessions of a namespace, or of all for `*`, that match `search`. */
 export function SessionList({ namespace, search }: { namespace: string; search: string }) {
-  const matches = (session: SessionInfo) =>
-    `${session.metadata} ${session.principal} ${session.sessionId}`.toLowerCase().includes(search.toLowerCase());
-  // The API has no filter, so a search reads every session and is not polled.
+  // A search examines every session, so it is not polled.
   const [read, paging] = usePage(
     SessionService.method.listSessions,
-    { namespace },
+    { namespace, query: search },
     {
-      rows: (response) => response.sessions.filter(matches),
+      rows: (response) => response.sessions,
       search,
       size: MAX_ROWS,
       refresh: search ? Refresh.never : Refresh.medium,
@@ -54,7 +61,7 @@ export function SessionList({ namespace, search }: { namespace: string; search: 
     </Empty>
   );
   return (
-    <>
+    <QueryContext value={search}>
       <Loaded read={read}>
         {({ rows }) => (
           <DataTable
@@ -68,6 +75,6 @@ export function SessionList({ namespace, search }: { namespace: string; search: 
       </Loaded>
       {search && read.data && <Footnote>As of {formatTime(read.readAt)}.</Footnote>}
       <Pager paging={paging} />
-    </>
+    </QueryContext>
   );
 }

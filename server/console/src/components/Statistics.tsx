@@ -1,10 +1,17 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { type GetStatsResponse, type LockActivity, StatsAccuracy, StatsService } from "@gen/stats_pb";
+import {
+  type DurationStats,
+  type GetStatsResponse,
+  type LockActivity,
+  StatsAccuracy,
+  StatsService,
+} from "@gen/stats_pb";
 import { Center, SegmentedControl, SimpleGrid } from "@mantine/core";
 import { Refresh, useRead } from "@/api/queries";
 import { formatCompact, formatCount, formatDuration, formatTime, millis, NONE } from "@/lib/format";
 import { useNamespace, useParam } from "@/lib/location";
 import { Chart, type ChartSpec } from "./Chart";
+import { type Column, DataTable } from "./DataTable";
 import { Figures, Panel } from "./layout";
 
 const WINDOW_SECONDS = new Map([
@@ -54,12 +61,42 @@ export function StatsFigures({ stats: { total } }: { stats: GetStatsResponse }) 
         { label: "Waiting now", value: formatCount(total?.waiters ?? 0), tone: Boolean(total?.waiters) && "warning" },
         { label: "Acquisitions", value: count("acquisitions") },
         { label: "Contended", value: contention },
-        { label: "Wait time, p99", value: formatDuration(activity?.waitTime?.p99) },
         { label: "Timeouts", value: count("timeouts") },
         { label: "Expirations", value: count("expirations") },
         { label: "Deadlocks", value: count("deadlocks") },
       ]}
     />
+  );
+}
+
+interface Durations {
+  label: string;
+  count: string;
+  stats?: DurationStats;
+}
+
+const durationColumns: Column<Durations>[] = [
+  { title: "Duration", cell: ({ label }) => label },
+  { title: "Count", right: true, cell: ({ count }) => count },
+  ...(["p50", "p90", "p99", "max"] as const).map((field) => ({
+    title: field,
+    right: true,
+    cell: ({ stats }: Durations) => formatDuration(stats?.[field]),
+  })),
+];
+
+/** The percentiles of the whole period, as `holdfast stats` prints them. */
+export function StatsPercentiles({ stats }: { stats: GetStatsResponse }) {
+  const activity = stats.total?.activity;
+  const row = (label: string, field: "waitTime" | "holdTime") => ({
+    label,
+    count: qualified(activity, (a) => formatCount(a[field]?.count ?? 0)),
+    stats: activity?.[field],
+  });
+  return (
+    <Panel title="Percentiles" description="Of the waits and holds that ended in this period">
+      <DataTable columns={durationColumns} rows={[row("Wait time", "waitTime"), row("Hold time", "holdTime")]} />
+    </Panel>
   );
 }
 
@@ -113,6 +150,10 @@ export function StatsCharts({ stats }: { stats: GetStatsResponse }) {
     chart.series.map(({ value }) =>
       points.map(({ activity, seconds }) => (isTracked(activity) ? value(activity, seconds) : null)),
     );
+  const total = stats.total?.activity;
+  const period = stats.startTime && stats.endTime ? timestampMs(stats.endTime) - timestampMs(stats.startTime) : 0;
+  const overall = (chart: ActivityChart) =>
+    chart.series.map(({ value }) => (isTracked(total) && period > 0 ? value(total, period / 1000) : null));
   return (
     <SimpleGrid cols={{ base: 1, md: 3 }}>
       {CHARTS.map((chart) => (
@@ -120,7 +161,7 @@ export function StatsCharts({ stats }: { stats: GetStatsResponse }) {
           {values(chart)
             .flat()
             .some((value) => value !== null) ? (
-            <Chart spec={chart} data={[times, ...values(chart)]} />
+            <Chart spec={chart} data={[times, ...values(chart)]} overall={overall(chart)} />
           ) : (
             <Center h={166} c="dimmed">
               No data in this period

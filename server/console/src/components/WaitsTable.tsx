@@ -1,10 +1,11 @@
 import type { Wait } from "@gen/browse_pb";
 import { formatDuration } from "@/lib/format";
-import { BlockerWho, Claims, Since, Who } from "./cells";
+import { Since } from "./Age";
+import { BlockerWho, Claims, Who } from "./cells";
 import { DataTable } from "./DataTable";
 import { Empty } from "./states";
 
-export function WaitsTable({ waits, total }: { waits: Wait[]; total: number }) {
+export function WaitsTable({ waits, total }: { waits: Wait[]; total?: number }) {
   return (
     <DataTable
       rows={waits}

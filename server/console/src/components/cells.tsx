@@ -1,22 +1,34 @@
-import type { Duration } from "@bufbuild/protobuf/wkt";
 import type { WaitStep } from "@gen/lock_pb";
 import { type Claim, type Grant, Mode } from "@gen/types_pb";
 import { Group } from "@mantine/core";
-import { use } from "react";
+import { createContext, use } from "react";
 import { Link } from "react-router";
-import { formatDuration, formatTime, humanize, millis, plural, printable, REDACTED } from "@/lib/format";
+import { formatDuration, humanize, plural, printable, REDACTED } from "@/lib/format";
 import { useLinks } from "@/lib/location";
+import { findMatch } from "@/lib/search";
 import { isDeclaration, isFreeze, isGracePeriod, isQueued, isTombstone } from "@/lib/waits";
 import { Tag } from "./layout";
-import { ReadTimeContext } from "./states";
 
-/** Shows text that a client chose on one line, and all of it on hover. */
+/** The search whose results are being shown. */
+export const QueryContext = createContext("");
+
+/** Shows text that a client chose on one line, and all of it on hover. Text that a search matched is not cut. */
 export function Clipped({ text, secondary, to }: { text: string; secondary?: boolean; to?: string }) {
+  const found = findMatch(text, use(QueryContext));
   if (!text) return null;
   const safe = printable(text);
+  const content = found ? (
+    <>
+      {printable(found.before)}
+      <mark>{printable(found.match)}</mark>
+      {printable(found.after)}
+    </>
+  ) : (
+    safe
+  );
   return (
-    <div className={secondary ? "clip secondary" : "clip"} title={safe}>
-      {to ? <Link to={to}>{safe}</Link> : safe}
+    <div className={`${found ? "matched wrap" : "clip"}${secondary ? " secondary" : ""}`} title={safe}>
+      {to ? <Link to={to}>{content}</Link> : content}
     </div>
   );
 }
@@ -97,17 +109,6 @@ export function Who({ client }: { client?: Client }) {
         text={[client.principal, client.owner && `owner ${client.owner}`].filter(Boolean).join(" · ")}
         secondary
       />
-    </>
-  );
-}
-
-/** How long something has lasted, and the minute in which it began. */
-export function Since({ age }: { age?: Duration }) {
-  const start = use(ReadTimeContext) - millis(age);
-  return (
-    <>
-      <div>{formatDuration(age)}</div>
-      {age && <div className="secondary">since {formatTime(start).slice(0, -3)}</div>}
     </>
   );
 }

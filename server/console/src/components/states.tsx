@@ -1,15 +1,21 @@
 import type { NamespaceHome } from "@gen/errors_pb";
+import type { Stamp } from "@gen/types_pb";
 import { Button, Center, Code, Loader, Stack, Text } from "@mantine/core";
 import { createContext, type ReactNode } from "react";
 import { useLocation } from "react-router";
 import { describeError, homeOf, isFeatureOff } from "@/api/errors";
 import type { Read } from "@/api/queries";
+import type { ReadTime } from "@/lib/clock";
 import { formatTime, printable } from "@/lib/format";
 import { ClusterLink } from "./ClusterLink";
 import type { Tone } from "./layout";
 
 /** When the surrounding data was read. Ages in a response are relative to this time. */
-export const ReadTimeContext = createContext(0);
+export const ReadTimeContext = createContext<ReadTime>({ readAt: 0 });
+
+export function readTimeOf<T>({ data, readAt }: Read<T>): ReadTime {
+  return { readAt, clusterMs: (data as { stamp?: Stamp } | undefined)?.stamp?.timeMs };
+}
 
 export function Loading() {
   return (
@@ -133,7 +139,7 @@ interface LoadedProps<T> {
 export function Loaded<T>({ read, feature, children }: LoadedProps<T>) {
   if (feature && isFeatureOff(read.error)) return <Empty title={FEATURES[feature][0]}>{FEATURES[feature][1]}</Empty>;
   return (
-    <ReadTimeContext value={read.readAt}>
+    <ReadTimeContext value={readTimeOf(read)}>
       <ReadState read={read} />
       {read.data && children(read.data)}
     </ReadTimeContext>

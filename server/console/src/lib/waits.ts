@@ -37,13 +37,15 @@ export interface RootBlocker {
   step: WaitStep;
   /** The requests that it blocks, directly or through others, longest wait first. */
   blocked: Set<Waiter>;
+  /** The number of those requests, including the ones that a sample leaves out. */
+  blockedTotal: number;
   longestWaitMs: number;
 }
 
 /**
  * Follows each wait to the holders that are not waiting themselves. If A waits for B and B waits for
  * C, the result is C with two blocked requests. A chain that leaves the list ends at its last known
- * holder. The result is ordered by the longest wait, as `waits` is.
+ * holder. The result is in the order of `waits`.
  */
 export function findRootBlockers(waits: Wait[], freezes: Freeze[]): RootBlocker[] {
   const waitsByOwner = new Map<string, Wait[]>();
@@ -75,22 +77,38 @@ export function findRootBlockers(waits: Wait[], freezes: Freeze[]): RootBlocker[
         for (const other of next) reached.add(other);
         if (next.length > 0 || isQueued(step)) continue;
         const key = blockerKey(step, freezes);
-        const root = roots.get(key) ?? {
+        const root: RootBlocker = roots.get(key) ?? {
           key,
           step,
           blocked: new Set(),
+          blockedTotal: 0,
           longestWaitMs: millis(start.waiter.age),
         };
+        if (!root.blocked.has(start.waiter)) root.blockedTotal += start.groupSize;
         root.blocked.add(start.waiter);
         roots.set(key, root);
       }
     }
   }
-  return [...roots.values()];
+  return [...roots.values()].map((root) => ({ ...root, blockedTotal: Math.max(root.blockedTotal, root.blocked.size) }));
 }
 
 /** Returns the holders and tombstones that block a wait or, if there are none, a request ahead of it. */
 export function mainBlockers(wait: Wait): WaitStep[] {
   const holders = wait.blockers.filter((step) => !isQueued(step));
   return holders.length > 0 ? holders : wait.blockers.slice(-1);
+}
+
+/** Keeps the first `limit` waits for each blocker, and every wait that is a link of a chain. */
+export function thinQueues(waits: Wait[], limit: number): Wait[] {
+  const blocking = new Set(waits.flatMap(mainBlockers).map(({ blocker }) => blocker?.sessionId));
+  const counts = new Map<string, number>();
+  return waits.filter((wait) => {
+    const { blocker } = mainBlockers(wait)[0] ?? {};
+    const key = `${ownerKey(blocker)}/${blocker?.name}`;
+    const count = (counts.get(key) ?? 0) + 1;
+    counts.set(key, count);
+    const session = wait.waiter?.sessionId;
+    return count <= limit || (session !== blocker?.sessionId && blocking.has(session));
+  });
 }

@@ -14,7 +14,7 @@ import { type ReactNode, useRef, useState } from "react";
 import { useNavigate } from "react-router";
 import { useIdentity } from "@/api/access";
 import { credentials, signOut } from "@/api/credentials";
-import { paused } from "@/api/queries";
+import { paused, queryClient } from "@/api/queries";
 import { Clipped } from "@/components/cells";
 import { useLinks, useParam } from "@/lib/location";
 import logo from "../logo.svg";
@@ -86,6 +86,8 @@ function SearchBox() {
       <form
         onSubmit={(event) => {
           event.preventDefault();
+          // Searches are not polled, so repeating one must read it again.
+          if (draft.trim() === query) queryClient.invalidateQueries();
           navigate(links.page("/locks", { q: draft.trim() }));
         }}
       >

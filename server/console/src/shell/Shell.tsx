@@ -4,6 +4,7 @@ import { useDidUpdate, useDisclosure } from "@mantine/hooks";
 import { useRef, useState } from "react";
 import { Outlet, ScrollRestoration, useLocation } from "react-router";
 import { useNamespaces } from "@/api/queries";
+import { OutagesProvider } from "@/components/Age";
 import { RevokeProvider } from "@/components/Revoke";
 import { NamespaceContext, useParam } from "@/lib/location";
 import { Header } from "./Header";
@@ -60,9 +61,11 @@ export function Shell() {
         <AppShell.Main id="main" ref={main} tabIndex={-1}>
           <Stack maw={1600} mx="auto">
             <HealthBanner />
-            <RevokeProvider>
-              <Outlet />
-            </RevokeProvider>
+            <OutagesProvider>
+              <RevokeProvider>
+                <Outlet />
+              </RevokeProvider>
+            </OutagesProvider>
           </Stack>
         </AppShell.Main>
       </AppShell>

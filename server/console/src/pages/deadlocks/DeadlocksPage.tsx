@@ -1,14 +1,13 @@
 import { AdminService, type Deadlock } from "@gen/admin_pb";
-import { BrowseService } from "@gen/browse_pb";
-import type { CycleStep } from "@gen/types_pb";
 import { Link } from "react-router";
 import { Refresh, useRead } from "@/api/queries";
+import { Elapsed } from "@/components/Age";
 import { Clipped, Who } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { Graph, type GraphNode } from "@/components/Graph";
 import { Footnote, Page, Panel, Tag } from "@/components/layout";
 import { Empty, Loaded, Notice } from "@/components/states";
-import { formatDuration, printable } from "@/lib/format";
+import { printable } from "@/lib/format";
 import { useLinks, useNamespace, useParam } from "@/lib/location";
 import { ownerKey } from "@/lib/waits";
 import { Inversions } from "./Inversions";
@@ -48,7 +47,7 @@ export function DeadlocksPage() {
                           to={links.page("/deadlocks", { id: deadlockId(deadlock) })}
                           aria-current={deadlock === selected}
                         >
-                          {formatDuration(deadlock.age)} ago
+                          <Elapsed age={deadlock.age} /> ago
                         </Link>
                       ),
                     },
@@ -60,6 +59,7 @@ export function DeadlocksPage() {
                       title: "Resolution",
                       cell: ({ victim }) => <Tag>{victim ? "Request aborted" : "Queue reordered"}</Tag>,
                     },
+                    { title: "Victim", cell: ({ victim }) => victim && <Who client={victim} /> },
                     { title: "Victim wanted", cell: ({ victim }) => victim && <Clipped text={victim.name} /> },
                     { title: "Owners", right: true, cell: ({ cycle }) => cycle?.steps.length },
                   ]}
@@ -82,7 +82,7 @@ function Cycle({ deadlock: { cycle, victim, age } }: { deadlock: Deadlock }) {
       id: String(index),
       tone: aborted ? "danger" : "neutral",
       status: aborted ? "Victim: its request was aborted" : "Waited",
-      content: step.sessionId ? <Participant step={step} /> : <Who />,
+      content: <Who client={step} />,
     };
   });
   const edges = steps.map((step, index) => ({
@@ -93,7 +93,11 @@ function Cycle({ deadlock: { cycle, victim, age } }: { deadlock: Deadlock }) {
   return (
     <Panel
       title="Cycle"
-      description={`Resolved ${formatDuration(age)} ago. Each arrow leads to the client that was in the way.`}
+      description={
+        <>
+          Resolved <Elapsed age={age} /> ago. Each arrow leads to the client that was in the way.
+        </>
+      }
     >
       <Graph label="Deadlock cycle" nodes={nodes} edges={edges} />
       <Footnote>
@@ -103,11 +107,4 @@ function Cycle({ deadlock: { cycle, victim, age } }: { deadlock: Deadlock }) {
       </Footnote>
     </Panel>
   );
-}
-
-/** A cycle records only session IDs, so this adds the client's description while its session is known. */
-function Participant({ step }: { step: CycleStep }) {
-  const session = useRead(BrowseService.method.getSession, { sessionId: step.sessionId, pageSize: 1 }, Refresh.never)
-    .data?.session;
-  return <Who client={{ ...step, sessionMetadata: session?.metadata, principal: session?.principal }} />;
 }

@@ -1,9 +1,9 @@
 import type { SuspectedDeadlock } from "@gen/admin_pb";
-import { Claims, Since, Who } from "@/components/cells";
+import { Elapsed, Since } from "@/components/Age";
+import { Claims, Who } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Tag } from "@/components/layout";
 import { Notice } from "@/components/states";
-import { formatDuration } from "@/lib/format";
 import { describeSuspected } from "@/lib/suspected";
 
 /** Shows one panel for each suspected deadlock (HF-8.8). */
@@ -21,7 +21,11 @@ export function Suspected({ suspected, incomplete }: { suspected: SuspectedDeadl
           <Panel
             key={deadlock.sessions.map(({ sessionId }) => sessionId).join()}
             title={`Suspected deadlock ${index + 1}`}
-            description={`${title}, for ${formatDuration(deadlock.age)} so far`}
+            description={
+              <>
+                {title}, for <Elapsed age={deadlock.age} /> so far
+              </>
+            }
             actions={<Tag tone="warning">Not resolved</Tag>}
           >
             <DataTable

@@ -1,5 +1,6 @@
 import type { Lock } from "@gen/lock_pb";
-import { Advice, BlockerClaims, BlockerWho, Since } from "@/components/cells";
+import { Since } from "@/components/Age";
+import { Advice, BlockerClaims, BlockerWho } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { Panel } from "@/components/layout";
 import { RevokeBlockerButton } from "@/components/Revoke";

@@ -8,13 +8,14 @@ import { Empty, Loaded, Notice } from "@/components/states";
 import { TimeInput, useTimeParam } from "@/components/TimeInput";
 import { formatDuration, formatTime, humanize, NONE } from "@/lib/format";
 import { useNamespace } from "@/lib/location";
-import { intervalResult, intervalTone, isHold, Timeline } from "./Timeline";
+import { intervalLength, intervalResult, intervalTone, isHold, Timeline } from "./Timeline";
 
-const columns: Column<HistoryInterval>[] = [
+const columnsAt = (now: number): Column<HistoryInterval>[] => [
   { title: "Start", cell: ({ startTime, startEstimated }) => (startEstimated ? "about " : "") + formatTime(startTime) },
+  { title: "End", cell: ({ endTime, result }) => (result === "unknown" ? "after " : "") + formatTime(endTime) },
   {
     title: "Duration",
-    cell: (interval) => `${isHold(interval) ? "Held" : "Waited"} ${formatDuration(interval.duration)}`,
+    cell: (interval) => `${isHold(interval) ? "Held" : "Waited"} ${formatDuration(intervalLength(interval, now))}`,
   },
   { title: "Client", cell: (interval) => <Who client={interval} /> },
   { title: "Locks", cell: ({ claims, metadata }) => <Claims claims={claims} metadata={metadata} /> },
@@ -40,7 +41,7 @@ export function History({ name, windowMs }: { name: string; windowMs: number }) 
     {
       rows: (response) => response.intervals,
       size: 100,
-      refresh: at ? Refresh.never : Refresh.medium,
+      refresh: Refresh.medium,
       relative: at
         ? undefined
         : { key: windowMs, input: () => ({ startTime: timestampFromMs(Date.now() - windowMs) }) },
@@ -62,6 +63,7 @@ export function History({ name, windowMs }: { name: string; windowMs: number }) 
         {({ rows, responses }) => {
           const incomplete = responses.find((response) => !response.complete);
           const newest = responses[0]?.newestTime;
+          const now = newest ? timestampMs(newest) : read.readAt;
           const certain = !incomplete && !paging.next && !paging.previous;
           return (
             <>
@@ -75,13 +77,13 @@ export function History({ name, windowMs }: { name: string; windowMs: number }) 
                 <Timeline
                   intervals={rows}
                   gaps={incomplete?.gaps ?? []}
-                  now={newest ? timestampMs(newest) : read.readAt}
+                  now={now}
                   notBefore={at ? 0 : read.readAt - windowMs}
                 />
               )}
               <DataTable
                 rows={rows}
-                columns={columns}
+                columns={columnsAt(now)}
                 maxHeight="20rem"
                 empty={
                   <Empty

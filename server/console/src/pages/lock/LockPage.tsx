@@ -3,13 +3,22 @@ import { Button, Group } from "@mantine/core";
 import { Link } from "react-router";
 import { isPermanent } from "@/api/errors";
 import { useRead } from "@/api/queries";
+import { Since } from "@/components/Age";
 import { ClearButton, describePrefix, FreezeButton, RequestReleaseButton, ThawButton } from "@/components/Controls";
-import { Claims, Expiry, Since, Who } from "@/components/cells";
+import { Claims, Expiry, Who } from "@/components/cells";
 import { DataTable } from "@/components/DataTable";
 import { LockPath } from "@/components/LockPath";
 import { Page, Panel } from "@/components/layout";
 import { RevokeButton } from "@/components/Revoke";
-import { StatsCharts, StatsCoverage, StatsFigures, useStats, useWindow, WindowControl } from "@/components/Statistics";
+import {
+  StatsCharts,
+  StatsCoverage,
+  StatsFigures,
+  StatsPercentiles,
+  useStats,
+  useWindow,
+  WindowControl,
+} from "@/components/Statistics";
 import { Empty, Loaded, Notice } from "@/components/states";
 import { formatDuration, formatPermits, millis, plural, printable } from "@/lib/format";
 import { useLinks, useNamespace, useParam } from "@/lib/location";
@@ -149,6 +158,7 @@ function LockStatistics({ name }: { name: string }) {
         <>
           <StatsFigures stats={stats} />
           <StatsCharts stats={stats} />
+          <StatsPercentiles stats={stats} />
           <StatsCoverage stats={stats} />
         </>
       )}

@@ -5,13 +5,17 @@ import { Group } from "@mantine/core";
 import { Fragment } from "react";
 import { Clipped, clientName } from "@/components/cells";
 import { Scroll, Tag, type Tone } from "@/components/layout";
-import { formatDuration, formatTime, humanize } from "@/lib/format";
+import { formatDuration, formatTime, humanize, millis } from "@/lib/format";
 
 const ORDINARY_RESULTS = ["", "released", "converted", "closed", "granted", "cancelled"];
 
 export const isHold = (interval: HistoryInterval) => interval.kind === HistoryIntervalKind.HOLD;
 export const intervalResult = (interval: HistoryInterval) =>
   humanize(interval.result || (isHold(interval) ? "still holding" : "still waiting"));
+
+/** Returns the real length of an interval. Its `duration` leaves out outages, but is right if a clock stepped back. */
+export const intervalLength = ({ startTime, endTime, duration }: HistoryInterval, now: number) =>
+  Math.max(millis(duration), (endTime ? timestampMs(endTime) : now) - (startTime ? timestampMs(startTime) : now));
 
 export function intervalTone(interval: HistoryInterval): Tone {
   if (interval.result === "unknown") return "neutral";
@@ -72,7 +76,7 @@ export function Timeline({ intervals, gaps, now, notBefore }: Props) {
                     className={isHold(interval) ? "timeline-hold" : "timeline-wait"}
                     data-tone={intervalTone(interval)}
                     style={bar(interval)}
-                    title={`${formatTime(interval.startTime)}, ${formatDuration(interval.duration)}: ${intervalResult(interval)}`}
+                    title={`${formatTime(interval.startTime)}, ${formatDuration(intervalLength(interval, now))}: ${intervalResult(interval)}`}
                   />
                 ))}
             </div>

@@ -6,7 +6,7 @@ import { Fragment, type ReactNode } from "react";
 import { Refresh, usePage } from "@/api/queries";
 import { Clipped, LockLink } from "@/components/cells";
 import { DataRow, Pager, TableFrame } from "@/components/DataTable";
-import { Empty, ReadState } from "@/components/states";
+import { Empty, ReadState, ReadTimeContext, readTimeOf } from "@/components/states";
 import { useNamespace } from "@/lib/location";
 import { nameColumn, summaryColumns } from "./columns";
 
@@ -64,7 +64,7 @@ function Level({ parent, depth }: { parent: string; depth: number }) {
   );
 
   return (
-    <>
+    <ReadTimeContext value={readTimeOf(read)}>
       {(!read.data || read.stale) && wideRow(<ReadState read={read} />)}
       {read.data?.rows.length === 0 &&
         wideRow(
@@ -83,6 +83,6 @@ function Level({ parent, depth }: { parent: string; depth: number }) {
         </Fragment>
       ))}
       {(paging.previous || paging.next) && wideRow(<Pager paging={paging} inline />)}
-    </>
+    </ReadTimeContext>
   );
 }

@@ -3,6 +3,7 @@ import { Button } from "@mantine/core";
 import { Link } from "react-router";
 import { useAllowed, useIdentity } from "@/api/access";
 import { queryClient, Refresh, usePage } from "@/api/queries";
+import { QueryContext } from "@/components/cells";
 import { DataTable, Pager } from "@/components/DataTable";
 import { LockPath } from "@/components/LockPath";
 import { Page, Panel } from "@/components/layout";
@@ -27,7 +28,9 @@ export function LocksPage() {
       <Freezes />
       {query ? (
         <>
-          <SearchResults query={query} prefix={prefix} />
+          <QueryContext value={query}>
+            <SearchResults query={query} prefix={prefix} />
+          </QueryContext>
           <Clients query={query} />
         </>
       ) : (
@@ -47,7 +50,7 @@ function Clients({ query }: { query: string }) {
   return (
     <Panel
       title={`Clients that match “${printable(query)}”`}
-      description={`By session metadata, principal or session ID, in ${everywhere ? "every namespace of this cluster" : selected}`}
+      description={`By metadata, principal or session ID, in ${everywhere ? "every namespace of this cluster" : selected}`}
     >
       {identity.data || identity.error ? (
         <SessionList namespace={everywhere ? "*" : selected} search={query} />

@@ -1,9 +1,10 @@
 import type { LockSummary } from "@gen/browse_pb";
 import { Group } from "@mantine/core";
+import { Elapsed } from "@/components/Age";
 import { Clipped, clientName, LockLink, ModeTag } from "@/components/cells";
 import type { Column } from "@/components/DataTable";
 import { Tag } from "@/components/layout";
-import { formatCount, formatDuration, formatPermits, NONE } from "@/lib/format";
+import { formatCount, formatPermits, NONE } from "@/lib/format";
 
 export const nameColumn: Column<LockSummary> = { title: "Name", cell: ({ name }) => <LockLink name={name} /> };
 
@@ -25,5 +26,5 @@ export const summaryColumns: Column<LockSummary>[] = [
     cell: (lock) => (lock.waitersTotal > 0 ? <Tag tone="warning">{formatCount(lock.waitersTotal)}</Tag> : NONE),
   },
   { title: "Oldest holder", cell: ({ oldestHolder }) => oldestHolder && <Clipped text={clientName(oldestHolder)} /> },
-  { title: "Held for", right: true, cell: ({ oldestHolder }) => formatDuration(oldestHolder?.age) },
+  { title: "Held for", right: true, cell: ({ oldestHolder }) => <Elapsed age={oldestHolder?.age} /> },
 ];

@@ -4,7 +4,8 @@ import { useElementSize, useViewportSize } from "@mantine/hooks";
 import { type ReactNode, useState } from "react";
 import { Link } from "react-router";
 import { useFreezes, useNamespaces, useRead } from "@/api/queries";
-import { Advice, BlockerClaims, BlockerWho, Clipped, clientName, Since } from "@/components/cells";
+import { Since } from "@/components/Age";
+import { Advice, BlockerClaims, BlockerWho, Clipped, clientName } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Tag } from "@/components/layout";
 import { RevokeBlockerButton } from "@/components/Revoke";
@@ -23,9 +24,9 @@ const columns: Column<RootBlocker>[] = [
   { title: "Held for", cell: ({ step }) => <Since age={step.age} /> },
   {
     title: "Blocks",
-    cell: ({ blocked, longestWaitMs }) => (
+    cell: ({ blocked, blockedTotal, longestWaitMs }) => (
       <>
-        <Tag tone={longestWaitMs >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blocked.size, "request")}</Tag> for up
+        <Tag tone={longestWaitMs >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blockedTotal, "request")}</Tag> for up
         to {formatDuration(longestWaitMs)}
         <Box maw={200}>
           <Clipped text={[...blocked].map(clientName).join("; ")} secondary />
@@ -40,7 +41,11 @@ const columns: Column<RootBlocker>[] = [
 export function BlockingNow() {
   const links = useLinks();
   const { width } = useViewportSize();
-  const waits = useRead(BrowseService.method.listWaits, { namespace: useNamespace(), pageSize: MAX_WAITS });
+  const waits = useRead(BrowseService.method.listWaits, {
+    namespace: useNamespace(),
+    pageSize: MAX_WAITS,
+    sample: true,
+  });
   return (
     <Panel
       title="Blocking now"
@@ -93,7 +98,7 @@ function Blockers({ response: { waits, waitsTotal, incomplete } }: { response: L
       />
       {(waitsTotal > waits.length || incomplete) && (
         <Footnote>
-          Based on {waits.length} of {incomplete && "at least"} {formatCount(waitsTotal)} waits.
+          Based on a sample of {waits.length} of {incomplete && "at least"} {formatCount(waitsTotal)} waits.
         </Footnote>
       )}
     </>

@@ -2,7 +2,8 @@ import { BrowseService, type HeldGrant } from "@gen/browse_pb";
 import { EndReason } from "@gen/types_pb";
 import { useParams } from "react-router";
 import { useRead } from "@/api/queries";
-import { Claims, Clipped, Expiry, Since } from "@/components/cells";
+import { Elapsed, Since } from "@/components/Age";
+import { Claims, Clipped, Expiry } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Page, Panel, Properties } from "@/components/layout";
 import { RevokeButton } from "@/components/Revoke";
@@ -70,7 +71,7 @@ function Session({ sessionId }: { sessionId: bigint }) {
                     Principal: printable(session.principal),
                     Namespace: session.namespace,
                     Kind: session.implicit && "Implicit: it ends with its grant",
-                    Age: alive && formatDuration(session.age),
+                    Age: alive && <Elapsed age={session.age} />,
                     "Expires in":
                       alive &&
                       `${formatDuration(session.expiresIn)} unless renewed (TTL ${formatDuration(session.ttl)})`,

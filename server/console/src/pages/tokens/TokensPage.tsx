@@ -102,7 +102,7 @@ export function TokensPage() {
 }
 
 function State({ token: { expireTime } }: { token: ApiToken }) {
-  const left = (expireTime ? timestampMs(expireTime) : Number.POSITIVE_INFINITY) - use(ReadTimeContext);
+  const left = (expireTime ? timestampMs(expireTime) : Number.POSITIVE_INFINITY) - use(ReadTimeContext).readAt;
   if (left <= 0) return <Tag tone="danger">Expired</Tag>;
   if (left < EXPIRES_SOON_MS) return <Tag tone="warning">Expires in {formatDuration(left)}</Tag>;
   return <Tag tone="good">Valid</Tag>;

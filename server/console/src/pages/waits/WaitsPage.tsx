@@ -1,8 +1,10 @@
 import { BrowseService, type Wait } from "@gen/browse_pb";
 import type { WaitStep } from "@gen/lock_pb";
 import type { Freeze } from "@gen/types_pb";
-import { useFreezes, useRead } from "@/api/queries";
+import { useFreezes, usePage, useRead } from "@/api/queries";
+import { Elapsed } from "@/components/Age";
 import { BlockerWho, Who } from "@/components/cells";
+import { Pager } from "@/components/DataTable";
 import { FilterInput } from "@/components/FilterInput";
 import { Graph, type GraphEdge, type GraphNode } from "@/components/Graph";
 import { Footnote, Page, Panel } from "@/components/layout";
@@ -19,13 +21,20 @@ import {
   mainBlockers,
   nestedWaits,
   ownerKey,
+  thinQueues,
 } from "@/lib/waits";
 
 const MAX_DRAWN_WAITS = 30;
+const MAX_DRAWN_PER_BLOCKER = 4;
 
 export function WaitsPage() {
   const [prefix] = useParam("prefix");
-  const read = useRead(BrowseService.method.listWaits, { namespace: useNamespace(), prefix });
+  const read = useRead(BrowseService.method.listWaits, {
+    namespace: useNamespace(),
+    prefix,
+    sample: true,
+    pageSize: MAX_DRAWN_WAITS,
+  });
   const freezes = useFreezes(useNamespace());
   return (
     <Page
@@ -41,35 +50,50 @@ export function WaitsPage() {
       }
     >
       <Loaded read={read}>
-        {({ waits, waitsTotal, incomplete }) => (
-          <>
-            {incomplete && (
-              <Notice tone="warning" title="Some waits are missing">
-                The namespace has too many to examine.
-              </Notice>
-            )}
-            <div className="card">
-              {waits.length === 0 ? (
-                <Empty title="No request is waiting">The graph appears as soon as one client waits for another.</Empty>
-              ) : (
-                <Graph label="Wait-for graph" {...buildGraph(waits.slice(0, MAX_DRAWN_WAITS), freezes)} />
+        {({ waits, waitsTotal, incomplete }) => {
+          const drawn = thinQueues(waits, MAX_DRAWN_PER_BLOCKER);
+          return (
+            <>
+              {incomplete && (
+                <Notice tone="warning" title="Some waits are missing">
+                  The namespace has too many to examine.
+                </Notice>
               )}
-              {waitsTotal > MAX_DRAWN_WAITS && (
-                <Footnote>
-                  The graph shows the {MAX_DRAWN_WAITS} longest of {formatCount(waitsTotal)} waits. Filter by prefix to
-                  see others.
-                </Footnote>
-              )}
-            </div>
-            {waits.length > 0 && (
-              <Panel title="Waiting requests" description="Longest first">
-                <WaitsTable waits={waits} total={waitsTotal} />
-              </Panel>
-            )}
-          </>
-        )}
+              <div className="card">
+                {waits.length === 0 ? (
+                  <Empty title="No request is waiting">
+                    The graph appears as soon as one client waits for another.
+                  </Empty>
+                ) : (
+                  <Graph label="Wait-for graph" rootsFirst {...buildGraph(drawn, freezes)} />
+                )}
+                {waitsTotal > drawn.length && (
+                  <Footnote>
+                    The graph shows {drawn.length} of {formatCount(waitsTotal)} waits, the longest for each lock. Filter
+                    by prefix to see others.
+                  </Footnote>
+                )}
+              </div>
+              {waits.length > 0 && <AllWaits prefix={prefix} total={waitsTotal} />}
+            </>
+          );
+        }}
       </Loaded>
     </Page>
+  );
+}
+
+function AllWaits({ prefix, total }: { prefix: string; total: number }) {
+  const [read, paging] = usePage(
+    BrowseService.method.listWaits,
+    { namespace: useNamespace(), prefix },
+    { rows: (response) => response.waits, size: 100 },
+  );
+  return (
+    <Panel title="Waiting requests" description={`${formatCount(total)}, longest first`}>
+      <Loaded read={read}>{({ rows }) => <WaitsTable waits={rows} />}</Loaded>
+      <Pager paging={paging} />
+    </Panel>
   );
 }
 
@@ -80,7 +104,16 @@ function blockerState(step: WaitStep): Pick<GraphNode, "tone" | "status"> {
     return { tone: "neutral", status: `Grace period, ${formatDuration(step.blocker?.expiresIn)} left` };
   if (isQueued(step) || step.waiting) return { tone: "warning", status: "Also waiting" };
   if (step.sessionAtRisk) return { tone: "danger", status: "Holding, but not renewing" };
-  return { tone: "info", status: step.age ? `Holding for ${formatDuration(step.age)}` : "Holding" };
+  return {
+    tone: "info",
+    status: step.age ? (
+      <>
+        Holding for <Elapsed age={step.age} />
+      </>
+    ) : (
+      "Holding"
+    ),
+  };
 }
 
 function buildGraph(waits: Wait[], freezes: Freeze[]) {
@@ -90,7 +123,11 @@ function buildGraph(waits: Wait[], freezes: Freeze[]) {
     add({
       id: ownerKey(waiter),
       tone: "warning",
-      status: `Waiting for ${formatDuration(waiter?.age)}`,
+      status: (
+        <>
+          Waiting for <Elapsed age={waiter?.age} />
+        </>
+      ),
       content: <Who client={waiter} />,
     });
   }
