@@ -19,8 +19,9 @@ func (t *tableView) describeDeadlock(d *locktable.DeadlockView, forgotten map[*v
 	out := protoconv.Deadlock(d, t.Time())
 	for i, step := range out.GetCycle().GetSteps() {
 		session := d.Cycle[i].Session
-		var known bool
-		if step.Principal, step.SessionMetadata, known = t.SessionClient(session); !known {
+		principal, metadata, known := t.SessionClient(session)
+		step.Principal, step.SessionMetadata = principal, metadata
+		if !known {
 			// A victim may never have been queued, but then it held what the previous owner wanted.
 			previous := d.Cycle[(i+len(d.Cycle)-1)%len(d.Cycle)]
 			forgotten[step] = history.Sighting{

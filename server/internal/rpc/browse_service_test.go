@@ -94,7 +94,8 @@ func TestLongQueueHidesNoOtherWait(t *testing.T) {
 	for req, more := (&v1.ListWaitsRequest{PageSize: 1000, Stale: true}), true; more; more = req.GetPageToken() != "" {
 		page := mustRead(s.ListWaits(t.Context(), req))
 		for _, w := range page.GetWaits() {
-			if listed[w.GetWaiter().GetMetadata()]++; listed[w.GetWaiter().GetMetadata()] > 1 {
+			listed[w.GetWaiter().GetMetadata()]++
+			if listed[w.GetWaiter().GetMetadata()] > 1 {
 				t.Fatalf("listed %v twice", w.GetWaiter())
 			}
 		}
