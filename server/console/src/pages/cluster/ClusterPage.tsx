@@ -17,7 +17,7 @@ export function ClusterPage() {
       description="As seen by the node that serves this console."
       actions={status.data && <TransferLeadership status={status.data} />}
     >
-      <Loaded read={status}>{(data) => <Status status={data} current={!status.error} />}</Loaded>
+      <Loaded read={status}>{(data) => <Status status={data} current={!status.stale} />}</Loaded>
     </Page>
   );
 }
