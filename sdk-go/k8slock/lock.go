@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 )
 
 // stoppedEvent is what the elector passes to RecordEvent at the end of a term.
@@ -43,6 +44,7 @@ type Lock struct {
 	name     string
 	identity string
 	opts     []holdfast.GrantOption
+	clock    clock.Clock
 
 	nonce string // of an acquire that may have been granted, but has not begun a term; otherwise empty
 	reads int    // number of records that Get has returned
@@ -56,9 +58,9 @@ var _ resourcelock.Interface = (*Lock)(nil)
 type term struct {
 	grant      *holdfast.Detached
 	record     resourcelock.LeaderElectionRecord
-	validUntil time.Time // the grant does not expire before then
-	failing    bool      // the last renewal failed
-	ended      error     // why the grant will not be renewed again; nil until then
+	validUntil time.Duration // on Lock.clock; the grant does not expire before then
+	failing    bool          // the last renewal failed
+	ended      error         // why the grant will not be renewed again; nil until then
 }
 
 // New returns the lock with the given name for one candidate. It makes no RPC. The identity is shown
@@ -66,7 +68,7 @@ type term struct {
 //
 // The options apply to each acquire, as in [holdfast.WithLockDelay]. Metadata and wait limits are ignored.
 func New(client *holdfast.Client, name, identity string, opts ...holdfast.GrantOption) *Lock {
-	return &Lock{client: client, name: name, identity: identity, opts: slices.Clone(opts)}
+	return &Lock{client: client, name: name, identity: identity, opts: slices.Clone(opts), clock: clock.System}
 }
 
 // Token returns the fencing token of the current term, which is greater than that of every earlier
@@ -74,7 +76,7 @@ func New(client *holdfast.Client, name, identity string, opts ...holdfast.GrantO
 // Token makes no RPC, so it reports a revocation only after the elector's next renewal.
 func (l *Lock) Token() (token int64, ok bool) {
 	t, ok := l.currentTerm()
-	if !ok || t.ended != nil || !time.Now().Before(t.validUntil) {
+	if !ok || t.ended != nil || l.clock.Now() >= t.validUntil {
 		return 0, false
 	}
 	return t.grant.Token, true
@@ -211,25 +213,25 @@ func (l *Lock) resign(ctx context.Context, t term) error {
 		// The elector is giving up because it cannot renew, and has not stopped the leader's work yet.
 		return errors.New("the last renewal failed, so the lock is left to expire")
 	}
-	ctx, cancel := context.WithDeadline(ctx, t.validUntil)
+	ctx, cancel := context.WithTimeout(ctx, t.validUntil-l.clock.Now())
 	defer cancel()
 	return l.release(ctx, t.grant)
 }
 
 // renew returns the earliest time at which the grant can expire. It fails if that is within the lease.
-func (l *Lock) renew(ctx context.Context, grant *holdfast.Detached, record resourcelock.LeaderElectionRecord) (time.Time, error) {
-	sent := time.Now()
+func (l *Lock) renew(ctx context.Context, grant *holdfast.Detached, record resourcelock.LeaderElectionRecord) (time.Duration, error) {
+	sent := l.clock.Now()
 	renewed, err := l.client.RenewDetached(ctx, grant.Ref())
 	if err != nil {
-		return time.Time{}, err
+		return 0, err
 	}
 	if renewed.ExpiresIn < lease(record) {
-		return time.Time{}, fmt.Errorf("%w: %v left, %v needed", errShortGrant, renewed.ExpiresIn, lease(record))
+		return 0, fmt.Errorf("%w: %v left, %v needed", errShortGrant, renewed.ExpiresIn, lease(record))
 	}
-	validUntil := sent.Add(renewed.ExpiresIn) // HF-2.9
-	if time.Until(validUntil) < lease(record) {
-		return time.Time{}, fmt.Errorf("the renewal took %v, too long to cover LeaseDuration: %w",
-			time.Since(sent).Round(time.Millisecond), context.DeadlineExceeded)
+	validUntil := sent + renewed.ExpiresIn // HF-2.9
+	if now := l.clock.Now(); validUntil-now < lease(record) {
+		return 0, fmt.Errorf("the renewal took %v, too long to cover LeaseDuration: %w",
+			(now - sent).Round(time.Millisecond), context.DeadlineExceeded)
 	}
 	return validUntil, nil
 }

@@ -84,6 +84,19 @@ func TestGrantOutlivesLeaseDuration(t *testing.T) {
 	}
 }
 
+// HF-11.2
+func TestTokenCountsTimeInSuspend(t *testing.T) {
+	t.Parallel()
+	lock := k8slock.New(adaptertest.NewClient(t), adaptertest.Name(t), "a")
+	must(t, lock.Create(t.Context(), record))
+	lock.Suspend(time.Minute)
+	if _, ok := lock.Token(); !ok {
+		t.Error("got no token within the lease")
+	}
+	lock.Suspend(2 * time.Minute)
+	wantNoToken(t, lock)
+}
+
 func TestCreateRecoversGrantAfterLostResponse(t *testing.T) {
 	t.Parallel()
 	direct, name := adaptertest.NewClient(t), adaptertest.Name(t)
