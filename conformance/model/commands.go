@@ -69,6 +69,9 @@ func (s *Session) expiredResult() Result {
 // applyCommand executes a command, grants any waiters that it unblocks, and builds the result.
 func (t *Table) applyCommand(c Command) (result Result) {
 	t.changed = false
+	if t.shortensTooEarly(c) {
+		return Result{At: t.at, Outcome: "REJECTED", Rejection: "INVALID_VERSION"}
+	}
 	if c.Sharding == nil && t.misdirected(c) {
 		return Result{At: t.at, Outcome: "REJECTED", Rejection: "NOT_SERVED"}
 	}
@@ -124,7 +127,7 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 		t.MemoryFull = c.Full
 		return nil, done, nil
 	case "SetSemantics":
-		if c.Number < t.Version || c.Number > 2 {
+		if c.Number < t.Version || c.Number > 3 {
 			return nil, rejected("INVALID_VERSION"), nil
 		}
 		t.Version = c.Number
@@ -329,7 +332,7 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 		if field := t.renewalViolation(g, c); field != "" {
 			return violates(field), nil
 		}
-		g.renewWith(t.T, c)
+		t.renewWith(g, c)
 	default:
 		g.Depth--
 		if g.Depth == 0 && c.WaiveMinHold {

@@ -36,8 +36,21 @@ func (g *Grant) extendLease(now Millis, c Command) {
 	}
 }
 
+// shortensTooEarly reports whether a command uses ShortenAfter before its semantics version (HF-10.7).
+func (t *Table) shortensTooEarly(c Command) bool { return c.ShortenAfter != 0 && t.version < 3 }
+
 // renewWith executes a Renew (HF-28.3).
-func (g *Grant) renewWith(now Millis, c Command) {
+func (t *Table) renewWith(g *Grant, c Command) {
+	now := t.T
+	if c.ShortenAfter != 0 {
+		if c.ShortenAfter == g.renewedIn {
+			g.LeaseDeadline = min(g.LeaseDeadline, now+g.Lease)
+		}
+		return
+	}
+	if g.Lease > 0 && t.version >= 3 {
+		g.renewedIn = t.at.Entry
+	}
 	if g.Lease > 0 {
 		g.Lease = cmp.Or(c.Lease, g.Lease)
 	}

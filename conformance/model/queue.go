@@ -187,6 +187,7 @@ func (t *Table) grant(r *Request) Result {
 		g.Lease = max(g.Lease, c.Lease)
 	}
 	g.Depth++
+	g.renewedIn = 0
 	return Result{Outcome: "GRANTED", Grant: g.info()}
 }
 

@@ -35,6 +35,7 @@ type (
 		Depth                                        uint32
 		Lease, LeaseDeadline, MaxHoldDeadline, Since Millis
 		maxHold                                      Millis // the option, which an operator deadline does not shorten
+		renewedIn                                    uint64 // HF-28.3
 		LockDelay, TakenUntil                        Millis
 		Metadata, Ending, Detail                     string
 		Parents                                      []int64 // HF-5.4
@@ -148,10 +149,10 @@ func (t *Table) Apply(b Batch) (effects Effects) {
 	t.T, t.at, t.budget, t.events = max(t.T, b.Stamp), Index{Entry: b.Index}, t.tuning.Work, nil
 	t.beginTerms(b)
 	for _, c := range b.Commands {
-		if s := t.sessionFor(c); s != nil && s.Ended == "" && s.Principal == c.Principal && c.Kind != "RevokeSession" {
+		if s := t.sessionFor(c); s != nil && s.Ended == "" && s.Principal == c.Principal && c.Kind != "RevokeSession" && !t.shortensTooEarly(c) {
 			s.Deadline = max(s.Deadline, t.T+s.TTL)
 			g, known := t.heldGrant(s, c.Grant), s.dedupEntry(c.Request) != nil || t.pendingRequest(s, c.Request) != nil
-			if c.Kind == "Renew" && g != nil && (c.Request == 0 || c.Request > max(s.Floor, c.Acked) && !known) &&
+			if c.Kind == "Renew" && c.ShortenAfter == 0 && g != nil && (c.Request == 0 || c.Request > max(s.Floor, c.Acked) && !known) &&
 				t.deniedRenewal(g, c) == "" && t.renewalViolation(g, c) == "" {
 				g.extendLease(t.T, c)
 			}

@@ -73,6 +73,7 @@ type (
 		Token                                                            APIToken
 
 		MinHold                        Millis // HF-28
+		ShortenAfter                   uint64
 		WaiveMinHold, NotifyContention bool
 
 		Sharding *ShardingArguments // set only for the commands of HF-30

@@ -5068,8 +5068,9 @@ components:
         lease:
           title: lease
           description: |-
-            New lease duration for this and later renewals, from 100 ms to 30 days. The lease deadline never
-             moves earlier, and a grant without a lease does not gain one (HF-28.3). Default: unchanged.
+            New lease duration for this and later renewals, from 100 ms to 30 days. The lease deadline moves
+             earlier only with `shorten_after`, and a grant without a lease does not gain one (HF-28.3).
+             Default: unchanged.
           $ref: '#/components/schemas/google.protobuf.Duration'
         minHold:
           title: min_hold
@@ -5077,6 +5078,16 @@ components:
             New minimum hold time, counted from this renewal, up to 30 days. It replaces the previous one,
              even if that would end later (HF-28.3). Default, or 0: unchanged.
           $ref: '#/components/schemas/google.protobuf.Duration'
+        shortenAfter:
+          type: string
+          title: shorten_after
+          format: int64
+          description: |-
+            If set, the call does not renew the lease, but brings its deadline forward to one lease duration
+             from now. The value is the index of the grant's latest renewal: `first_index` of that response if
+             it is set, and otherwise `stamp.index`. After any later renewal the call changes nothing, so a
+             delayed copy cannot undo an extension. It excludes `lease` and `min_hold` (HF-28.3).
+          pattern: ^[0-9]{1,20}$
       title: RenewRequest
       additionalProperties: false
       description: RenewRequest identifies the grant whose lease is renewed.

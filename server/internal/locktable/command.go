@@ -165,6 +165,9 @@ type (
 		Namespace string // expected namespace; empty matches any (HF-5.3)
 		Lease     Millis // new lease duration; 0 keeps the current one (HF-28.3)
 		MinHold   Millis // new minimum hold, counted from now; 0 keeps the current one
+		// ShortenAfter, if not 0, makes the command shorten the lease instead, provided that its latest
+		// renewal was in the entry with this index. Lease and MinHold are then 0.
+		ShortenAfter uint64
 	}
 
 	// Cancel ends the wait of the request with ID Caller.Request (HF-4.9). A sessionless acquire

@@ -143,10 +143,16 @@ func (c *Convert) Size() int {
 		senderSize(c.Sender()) + len(c.Name) + len(c.Namespace)
 }
 
-func (c *Renew) Kind() string       { return "renew" }
-func (c *Renew) Idempotent() bool   { return true }
-func (c *Renew) MinVersion() uint32 { return initialVersion }
-func (c *Renew) apply(t *Table)     { t.renew(c) }
+func (c *Renew) Kind() string     { return "renew" }
+func (c *Renew) Idempotent() bool { return true }
+func (c *Renew) apply(t *Table)   { t.renew(c) }
+
+func (c *Renew) MinVersion() uint32 {
+	if c.ShortenAfter != 0 {
+		return version3
+	}
+	return initialVersion
+}
 
 func (c *Renew) Subject() Subject {
 	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace}
@@ -158,7 +164,9 @@ func (c *Renew) Size() int {
 
 func (c *Renew) keepAlive(t *Table) {
 	t.extendCaller(&c.Caller, c.Namespace)
-	t.renewBeforeExpiry(c)
+	if c.ShortenAfter == 0 {
+		t.renewBeforeExpiry(c)
+	}
 }
 
 func (c *Cancel) Kind() string       { return "cancel" }

@@ -61,6 +61,9 @@ func (c *Renew) encodeDigest(e *encoder) {
 	e.Uint('n')
 	e.Int(int64(c.Grant))
 	e.grantOptions(&GrantOptions{Lease: c.Lease, MinHold: c.MinHold})
+	if e.extension(extRenewedIn, c.ShortenAfter != 0) {
+		e.Uint(c.ShortenAfter)
+	}
 }
 
 func (e *encoder) grantRefs(tag extensionTag, refs []GrantRef) {

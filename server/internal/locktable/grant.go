@@ -183,6 +183,24 @@ func (t *Table) renewLease(g *grant, lease Millis) {
 	}
 }
 
+// noteRenewal records the current entry as the only one that shortenLease may refer to.
+func (t *Table) noteRenewal(g *grant) {
+	if g.Lease > 0 && t.batchVersion >= version3 {
+		t.store.touch(g.header())
+		g.renewedIn = t.at.Entry
+	}
+}
+
+// shortenLease lets a lease end after its duration, unless it has been renewed since the given entry (HF-28.3).
+// Comparing deadlines would not do: a later renewal may leave the deadline alone, or restore it.
+func (t *Table) shortenLease(g *grant, after uint64) {
+	if end := t.globals.time + g.Lease; g.renewedIn == after && end < g.leaseEnd {
+		t.store.touch(g.header())
+		g.leaseEnd = end
+		t.setTimers(g)
+	}
+}
+
 // setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See isEnding.
 func (t *Table) setEnding(g *grant, reason EndReason, detail string) {
 	t.store.touch(g.header())

@@ -25,6 +25,9 @@ func (t *Table) acquireCovered(s *session, c *Acquire, g *grant, digest uint64) 
 func (t *Table) reenter(g *grant, lease Millis) {
 	t.store.touch(g.header())
 	g.depth++
+	if g.renewedIn != 0 { // the new holder relies on the present deadline
+		g.renewedIn = 0
+	}
 	if g.Lease > 0 && lease > 0 { // a grant with a lease has its own extras
 		g.Lease = max(g.Lease, lease)
 		g.leaseEnd = max(g.leaseEnd, t.globals.time+lease)

@@ -77,8 +77,13 @@ func (t *Table) renew(c *Renew) {
 		return
 	}
 	if g := t.heldGrant(s, c.Grant); g != nil && t.checkRenewal(g, c) {
-		t.renewLease(g, c.Lease)
-		t.changeDurations(g, c)
+		if c.ShortenAfter != 0 {
+			t.shortenLease(g, c.ShortenAfter)
+		} else {
+			t.renewLease(g, c.Lease)
+			t.changeDurations(g, c)
+			t.noteRenewal(g)
+		}
 		t.succeed()
 		t.result.Grant = t.grantInfo(g)
 	}

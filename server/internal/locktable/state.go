@@ -137,8 +137,10 @@ type grantExtras struct {
 	GrantOptions
 	newToken Token // from an upgrade or a parent; 0 means the grant ID
 	leaseEnd Millis
-	detail   string
-	reserved int64 // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
+	// renewedIn is the entry of the latest renewal of the lease, or 0. A re-entry resets it (HF-28.3).
+	renewedIn uint64
+	detail    string
+	reserved  int64 // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
 	nesting
 	operatorDeadline
 
@@ -153,7 +155,7 @@ var noExtras grantExtras
 
 // isDefault reports whether no field is set.
 func (x *grantExtras) isDefault() bool {
-	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.detail == "" &&
+	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.renewedIn == 0 && x.detail == "" &&
 		x.parents == nil && x.operatorDeadline == operatorDeadline{} && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil &&
 		x.holdsByName == nil
 }

@@ -177,6 +177,9 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	if d.extension(extReserved) {
 		extras.reserved = d.Int()
 	}
+	if d.extension(extRenewedIn) {
+		extras.renewedIn = d.Uint()
+	}
 	return sessionID
 }
 

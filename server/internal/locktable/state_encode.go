@@ -221,6 +221,9 @@ func (g *grant) encode(to []byte) []byte {
 	if e.extension(extReserved, g.reserved != 0) {
 		e.Int(g.reserved)
 	}
+	if e.extension(extRenewedIn, g.renewedIn != 0) {
+		e.Uint(g.renewedIn)
+	}
 	return e.Encoder
 }
 

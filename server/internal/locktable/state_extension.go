@@ -58,6 +58,7 @@ const (
 	extImposed    // has no value
 	extGraceCause
 	extTerm
+	extRenewedIn
 
 	firstUnknownTag
 )

@@ -16,7 +16,7 @@ var goldenLogs = []struct {
 }{
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
 	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
-	{"terms", replayGoldenTermsLog},
+	{"terms", replayGoldenTermsLog}, {"renewal", replayGoldenRenewalLog},
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
@@ -282,5 +282,19 @@ func replayGoldenTermsLog(t *testing.T) *Table {
 	apply(&Bootstrap{ClusterID: "golden", SessionKey: 42}, &BeginTerm{TokenFloor: 1000}, acquire, acquire)
 	apply(&BeginTerm{TokenFloor: 2000, GracePeriod: 5000, StartGrace: GraceAfterLostWrite})
 	apply(&RenewSession{Session: table.NthSessionID(1 << 50)}, acquire)
+	return table
+}
+
+// replayGoldenRenewalLog leaves a lease that has been renewed and shortened.
+func replayGoldenRenewalLog(t *testing.T) *Table {
+	t.Helper()
+	table := NewWithTuning(goldenTuning)
+	apply := func(commands ...Command) Result {
+		return table.Apply(Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: version3, Commands: commands}).Results[0]
+	}
+	apply(&Bootstrap{ClusterID: "golden", SessionKey: 42}, &BeginTerm{TokenFloor: 1000})
+	held := apply(&Acquire{Namespace: DefaultNamespace, TTL: day, Claims: []Claim{exclusive("a")}, GrantOptions: GrantOptions{Lease: 9000}})
+	apply(&Renew{Caller: Caller{Session: held.Session}, Grant: held.Grant.ID, Lease: 1000})
+	apply(&Renew{Caller: Caller{Session: held.Session, Request: 2}, Grant: held.Grant.ID, ShortenAfter: table.Index()})
 	return table
 }

@@ -83,7 +83,7 @@ func compareGolden(t *testing.T, path, text string) {
 // goldenSnapshots returns the text of each table in the golden file, without its heading.
 func goldenSnapshots(t *testing.T) (snapshots []string) {
 	t.Helper()
-	for _, section := range strings.Split(readGolden(t, snapshotsPath)+readGolden(t, snapshotsPathV2), "# ")[1:] {
+	for _, section := range strings.Split(readGolden(t, snapshotsPath)+readGolden(t, snapshotsPathV2)+readGolden(t, snapshotsPathV3), "# ")[1:] {
 		_, text, _ := strings.Cut(section, "\n")
 		snapshots = append(snapshots, text)
 	}
@@ -103,7 +103,11 @@ func parseGolden(t *testing.T, text string) (records [][]byte) {
 }
 
 // Each semantics version has its own golden files, so that those of a released version never change.
-const snapshotsPath, snapshotsPathV2 = "testdata/snapshots.golden", "testdata/snapshots_v2.golden"
+const (
+	snapshotsPath   = "testdata/snapshots.golden"
+	snapshotsPathV2 = "testdata/snapshots_v2.golden"
+	snapshotsPathV3 = "testdata/snapshots_v3.golden"
+)
 
 // HF-10.5, HF-10.7: every build must reproduce these snapshots from their logs, and restore them. A failure
 // means that a change would break upgrades.
@@ -115,6 +119,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 	compareGolden(t, snapshotsPath, replayed[initialVersion])
 	compareGolden(t, snapshotsPathV2, replayed[version2])
+	compareGolden(t, snapshotsPathV3, replayed[version3])
 	for _, want := range goldenSnapshots(t) {
 		restored, err := restoreRecords(parseGolden(t, want))
 		if err != nil {

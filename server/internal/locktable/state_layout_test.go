@@ -25,16 +25,16 @@ func layoutSubjects() []any {
 // test sets the fields of each record and digest one after another, in the order of the golden file, and
 // compares the encoding after each. A new extension only appends a line.
 func TestGoldenLayout(t *testing.T) {
-	const pathV1, pathV2 = "testdata/layout.golden", "testdata/layout_v2.golden"
+	const pathV1, pathV2, pathV3 = "testdata/layout.golden", "testdata/layout_v2.golden", "testdata/layout_v3.golden"
 	fieldsIn := func(path string) (fields []string) {
 		for line := range strings.Lines(readGolden(t, path)) {
 			fields = append(fields, strings.Fields(line)[0])
 		}
 		return fields
 	}
-	listedV1 := fieldsIn(pathV1)
-	listed := slices.Concat(listedV1, fieldsIn(pathV2))
-	var gotV1, gotV2 strings.Builder
+	listedV1, listedV2 := fieldsIn(pathV1), fieldsIn(pathV2)
+	listed := slices.Concat(listedV1, listedV2, fieldsIn(pathV3))
+	var gotV1, gotV2, gotV3 strings.Builder
 	kinds := map[recordKind]bool{}
 	for _, subject := range layoutSubjects() {
 		v := reflect.ValueOf(subject).Elem()
@@ -51,9 +51,11 @@ func TestGoldenLayout(t *testing.T) {
 			} else {
 				subject.(deduplicated).encodeDigest(&e)
 			}
-			got := &gotV2
+			got := &gotV3
 			if slices.Contains(listedV1, field) {
 				got = &gotV1
+			} else if slices.Contains(listedV2, field) {
+				got = &gotV2
 			}
 			fmt.Fprintf(got, "%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
 		}
@@ -65,6 +67,7 @@ func TestGoldenLayout(t *testing.T) {
 	}
 	compareGolden(t, pathV1, gotV1.String())
 	compareGolden(t, pathV2, gotV2.String())
+	compareGolden(t, pathV3, gotV3.String())
 }
 
 // referenceFields are the fields by which a record refers to another entity.

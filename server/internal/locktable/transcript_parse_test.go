@@ -140,6 +140,7 @@ func (s *script) read(in *inputLine) locktable.Command {
 		caller, _ := s.caller(in)
 		return &locktable.Renew{
 			Caller: caller, Grant: grant(in), Namespace: in.text("ns", ""), Lease: in.millis("lease"), MinHold: in.millis("min-hold"),
+			ShortenAfter: uint64(in.number("shorten-after", 0)),
 		}
 	case "convert":
 		return s.convert(in)

@@ -10,6 +10,7 @@ const MaxSemanticsVersion = version3
 const version2 = 2
 
 // version3 shares the limits on freezes and deadlock reports among tenants (HF-8.5, HF-28.7).
+// It also lets a holder shorten its lease (HF-28.3).
 const version3 = 3
 
 // initialVersion is the semantics version of a new table.

@@ -29,6 +29,12 @@ var (
 	errOutdated = errors.New("the grant must be read again")
 )
 
+// errNotShortened means that another renewal has intervened, or that the cluster is still being upgraded to a version
+// that can shorten a lease. After maxShortenings attempts, the lock is left to last longer than requested.
+var errNotShortened = errors.New("the lease was not shortened")
+
+const maxShortenings = 3
+
 type lockService = holdfastv1connect.LockServiceClient
 
 // execute runs a command or script until its view suffices, and applies its effect.
@@ -38,7 +44,7 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 	}
 	// An overloaded cluster refuses reads but not renewals. The first key is therefore assumed to have the grant that
 	// the proxy remembers, which is good enough for an extension: the value cannot change, and Renew confirms the grant.
-	known, recalled := view{}, false
+	known, recalled, shortenings := view{}, false, 0
 	for i := range maxRuns {
 		t := &transaction{view: known, allowOverwrite: c.config.AllowTestCommands}
 		reply, err := run(t)
@@ -67,6 +73,12 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 				known[name] = entry{taken: true, unread: true}
 			}
 		case errors.Is(err, errEnded), errors.Is(err, errOutdated):
+			clear(known)
+		case errors.Is(err, errNotShortened):
+			shortenings++
+			if shortenings == maxShortenings {
+				return reply, nil
+			}
 			clear(known)
 		default:
 			return reply, err
@@ -182,6 +194,10 @@ func (c *conn) renew(ctx context.Context, e effect) error {
 		return err
 	case lasts(resp.GetGrant(), resp.GetStamp(), lease):
 		c.remember(e.grant)
+		// The keys of a grant share its lease, so a command has to shorten all of them.
+		if e.ttl != 0 && len(e.names) == len(e.grant.names) && outlasts(resp, lease) {
+			return c.shorten(ctx, e.grant, resp, lease)
+		}
 		return nil
 	}
 	cause := "an operator or a lock policy has limited its hold time"
@@ -189,6 +205,23 @@ func (c *conn) renew(ctx context.Context, e effect) error {
 		cause = "that exceeds both twice its first TTL and the proxy's --max-extension"
 	}
 	return wire.Errorf("cannot extend %q to %s, because %s; it expires in %s", e.names[0], lease, cause, timeLeft(resp.GetGrant(), resp.GetStamp()))
+}
+
+// shorten brings the end of a lease forward, after a renewal that has set its duration (HF-28.3).
+func (c *conn) shorten(ctx context.Context, g *grant, renewal *v1.RenewResponse, lease time.Duration) error {
+	// A script may have derived its TTL from the one that it read, and must not undo an extension that it has not seen.
+	if renewal.GetGrant().GetDeadlines().GetLeaseMs() != g.leaseEnd {
+		return errOutdated
+	}
+	req := &v1.RenewRequest{Namespace: c.config.Namespace, GrantId: g.id, SessionId: g.session, ShortenAfter: renewal.GetStamp().GetIndex()}
+	resp, err := callLockService(ctx, c, lockService.Renew, req)
+	switch {
+	case hasEnded(err):
+		return errEnded
+	case apierror.Detail(err).GetField() == "version", err == nil && outlasts(resp, lease):
+		return errNotShortened
+	}
+	return err
 }
 
 // release ends a grant. unused means that no client has been told about it.

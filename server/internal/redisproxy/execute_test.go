@@ -9,8 +9,11 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -100,5 +103,65 @@ func TestIdleConnectionIsClosedWithItsCredential(t *testing.T) {
 	f.rejectCredentials()
 	if _, err := c.r.ReadByte(); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want the connection closed", err)
+	}
+}
+
+// HF-28.3: ShedLock implements lockAtLeastFor with one of these commands.
+func TestShorterTTLEndsTheLockEarlier(t *testing.T) {
+	f := start(t, func(c *Config) { c.DefaultTTL = time.Hour })
+	c := f.dial()
+	for _, command := range []string{"SET k v XX PX 300", "EVAL @extend 1 k v 300"} {
+		c.run(`SET k v NX EX 3000 -> +OK`)
+		begin := time.Now()
+		c.expect(`\+OK|:1`, command)
+		h, err := f.sdk.Lock("k").Acquire(t.Context(), holdfast.WithWaitLimit(30*time.Second))
+		f.check(err)
+		if elapsed := time.Since(begin); elapsed < 290*time.Millisecond {
+			t.Errorf("%s: got the lock after %s", command, elapsed)
+		}
+		f.check(h.Release(t.Context()))
+	}
+	c.run(`
+		SETNX k v -> :1
+		EXPIRE k 90 -> :1
+		TTL k -> :##
+		EVAL @acquire 2 a b v 900000 -> :2
+		EXPIRE a 90 -> :1
+		TTL b -> :###`)
+}
+
+// In Redis the second script would see the addition of the first, so neither may cut the other's time.
+func TestConcurrentAdditionsDoNotShorten(t *testing.T) {
+	f := start(t)
+	const add = `return redis.call("pexpire", "k", redis.call("pttl", "k") + ARGV[1])`
+	a, b := f.dial(), f.dial()
+	a.run(`SET k v NX EX 100 -> +OK`)
+	f.onRPC(func(method string, send func() (*http.Response, error)) (*http.Response, error) {
+		if method == "Renew" {
+			f.intercept.Store(nil)
+			b.expect(":1", "EVAL", add, "0", "2000000")
+		}
+		return send()
+	})
+	a.expect(":1", "EVAL", add, "0", "50000")
+	a.run(`TTL k -> :21##`)
+}
+
+// HF-28.3
+func TestDelayedShorteningDoesNotUndoAnExtension(t *testing.T) {
+	f := start(t)
+	c := f.dial()
+	c.run("SET k v NX EX 900 -> +OK\n TTL k -> :###")
+	lock, err := f.sdk.GetLock(t.Context(), "k")
+	f.check(err)
+	locks, holder := holdfastv1connect.NewLockServiceClient(http.DefaultClient, f.node.URL()), lock.Holders[0]
+	req := &v1.RenewRequest{SessionId: holder.SessionID, GrantId: holder.Grant.ID, Lease: durationpb.New(90 * time.Second)}
+	renewal, err := locks.Renew(t.Context(), req)
+	f.check(err)
+	req.Lease, req.ShortenAfter = nil, renewal.GetStamp().GetIndex()
+	for _, transcript := range []string{"TTL k -> :##\n EXPIRE k 900 -> :1", "TTL k -> :###"} {
+		_, err = locks.Renew(t.Context(), req)
+		f.check(err)
+		c.run(transcript)
 	}
 }

@@ -60,6 +60,7 @@ type grant struct {
 	names     []string
 	value     string
 	ttl       time.Duration // what remains of it, or 0 if no client has specified one
+	leaseEnd  int64         // in cluster time; 0 if the grant is only remembered
 }
 
 // entry is what the proxy has learned about a name.
@@ -84,10 +85,10 @@ func entryOf(resp *v1.GetLockResponse) entry {
 		if !ok || holder.GetImplied() || g.GetDeadlines().GetLeaseMs() == 0 || g.GetExpiresIn().AsDuration() <= 0 {
 			continue
 		}
-		e.grant = &grant{id: g.GetId(), token: g.GetToken(), session: holder.GetSessionId(), value: value}
+		e.grant = &grant{id: g.GetId(), token: g.GetToken(), session: holder.GetSessionId(), value: value, leaseEnd: g.GetDeadlines().GetLeaseMs()}
 		// Metadata cannot change, so only the lease shows that a client has set a TTL since.
 		grantedAt := resp.GetStamp().GetTimeMs() - holder.GetAge().AsDuration().Milliseconds()
-		if g.GetDeadlines().GetLeaseMs()-grantedAt > (defaultTTL + time.Millisecond).Milliseconds() {
+		if lease := time.Duration(e.grant.leaseEnd-grantedAt) * time.Millisecond; (lease - defaultTTL).Abs() > time.Millisecond {
 			e.grant.ttl = max(timeLeft(g, resp.GetStamp()), time.Millisecond)
 		}
 		for _, claim := range g.GetClaims() {
@@ -110,6 +111,11 @@ func endOf(g *v1.Grant) int64 {
 
 func timeLeft(g *v1.Grant, now *v1.Stamp) time.Duration {
 	return time.Duration(endOf(g)-now.GetTimeMs()) * time.Millisecond
+}
+
+// outlasts reports whether the lease of a renewed grant ends later than after ttl.
+func outlasts(resp *v1.RenewResponse, ttl time.Duration) bool {
+	return resp.GetGrant().GetDeadlines().GetLeaseMs() > resp.GetStamp().GetTimeMs()+ttl.Milliseconds()
 }
 
 // lasts reports whether nothing but its lease can end a grant within ttl. In a replay, some of the lease has passed.

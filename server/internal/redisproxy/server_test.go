@@ -186,8 +186,8 @@ func TestLockCommands(t *testing.T) {
 		EVAL @extend 1 k b 900000 -> :0
 		EVAL @extend 1 k a 900000 -> :1
 		TTL k -> :###
-		EXPIRE k 1 -> :1
-		TTL k -> :###
+		EXPIRE k 90 -> :1
+		TTL k -> :##
 		SET k a XX EX 2000 -> +OK
 		TTL k -> :####
 		SET k a IFEQ b EX 5 -> nil

@@ -192,6 +192,7 @@ var validationCases = map[string]methodCases{
 	"LockService/Renew": {
 		valid: []string{`{"sessionId":1,"grantId":1}`},
 		bad: []badRequest{
+			{`{"sessionId":1,"grantId":1,"shortenAfter":5,"lease":"1s"}`, invalidArgument, "shorten_after", ""},
 			{`{}`, invalidArgument, "grant_id", "at least 1"},
 			{`{"grantId":1}`, invalidArgument, "session_id", "at least 1"},
 			{`{"grantId":-1}`, invalidArgument, "grant_id", "at least 1"},

@@ -52,7 +52,7 @@ func arguments(command locktable.Command) model.Command {
 		return m
 	case *locktable.Renew:
 		m := callerCommand("Renew", c.Caller)
-		m.Lease, m.MinHold = c.Lease, c.MinHold
+		m.Lease, m.MinHold, m.ShortenAfter = c.Lease, c.MinHold, c.ShortenAfter
 		m.Grant, m.Namespace = int64(c.Grant), c.Namespace
 		return m
 	case *locktable.Cancel:

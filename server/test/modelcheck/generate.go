@@ -22,6 +22,7 @@ type generator struct {
 	now        locktable.Millis
 	sessions   []*client
 	grants     []knownGrant
+	renewal    sentRenewal           // the latest
 	script     [][]locktable.Command // queued batches of the current script
 	sequel     func()                // extends the script after its batches have been applied
 	scripts    int
@@ -51,6 +52,12 @@ type client struct {
 	next      uint64
 	sent      []locktable.Command // commands saved for retries
 	ended     bool
+}
+
+type sentRenewal struct {
+	owner *client
+	grant locktable.GrantID
+	index uint64
 }
 
 // knownGrant is a grant that the generator has observed. It may have ended since.
@@ -249,7 +256,11 @@ func (g *generator) command() locktable.Command {
 			return g.saveForRetry(owner, g.convert(owner, grant))
 		}
 	case n < 690:
+		if r := g.renewal; r.owner != nil && g.chance(30) {
+			return g.saveForRetry(r.owner, &locktable.Renew{Caller: g.caller(r.owner), Grant: r.grant, ShortenAfter: r.index})
+		}
 		if grant, owner := g.pickGrant(c); owner != nil {
+			g.renewal = sentRenewal{owner, grant.id, g.index}
 			return g.saveForRetry(owner, &locktable.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner),
 				Lease: pick(g, leases), MinHold: pick(g, minHolds)})
 		}
@@ -292,7 +303,7 @@ func (g *generator) command() locktable.Command {
 // grace period early (HF-6.5, HF-6.6, HF-23.10).
 func (g *generator) term() locktable.Command {
 	if g.chance(25) {
-		return &locktable.SetSemantics{Version: uint32(g.IntN(4))}
+		return &locktable.SetSemantics{Version: uint32(g.IntN(5))}
 	}
 	if g.chance(50) {
 		unknown := &locktable.RenewSession{Principal: mainPrincipal, Session: pick(g, []locktable.SessionID{1 << 20, 1 << 50, 1<<62 + 1})}

@@ -261,6 +261,9 @@ func (w *world) renew(s step) {
 	r := &v1.RenewRequest{
 		GrantId: int64(g.id), RequestId: requestID(s, from), Namespace: expected(s), Lease: duration(s, optLease), MinHold: duration(s, optMinHold),
 	}
+	if v, ok := s.option(optFlag); ok { // shortens after the latest entry, or one of the two before it
+		r.Lease, r.MinHold, r.ShortenAfter = nil, nil, max(w.table.Index(), 3)-uint64(v.at(0)%3)
+	}
 	w.operation(s, from, &r.SessionId, &r.Acked, &v1.Operation{Operation: &v1.Operation_Renew{Renew: r}})
 }
 

@@ -312,6 +312,10 @@ func (b *commandBuilder) renew(path fieldPath, req *v1.RenewRequest) (locktable.
 	minHold, minHoldErr := path.parseDuration("min_hold", req.GetMinHold(), 0)
 	c := &locktable.Renew{
 		Caller: caller, Grant: locktable.GrantID(req.GetGrantId()), Namespace: req.GetNamespace(), Lease: lease, MinHold: minHold,
+		ShortenAfter: req.GetShortenAfter(),
+	}
+	if err == nil && c.ShortenAfter != 0 && (lease != 0 || minHold != 0) {
+		err = path.invalid("shorten_after", "cannot be combined with lease or min_hold; set them in the renewal before", "")
 	}
 	return c, cmp.Or(err, path.checkGrantID(req.GetGrantId()), path.checkHolder(caller.Session, req.GetNamespace()), leaseErr, minHoldErr)
 }

@@ -1608,12 +1608,18 @@ type RenewRequest struct {
 	Acked uint64 `protobuf:"varint,4,opt,name=acked,proto3" json:"acked,omitempty"`
 	// If set, the call fails with SESSION_NOT_FOUND unless the session is in this namespace.
 	Namespace string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// New lease duration for this and later renewals, from 100 ms to 30 days. The lease deadline never
-	// moves earlier, and a grant without a lease does not gain one (HF-28.3). Default: unchanged.
+	// New lease duration for this and later renewals, from 100 ms to 30 days. The lease deadline moves
+	// earlier only with `shorten_after`, and a grant without a lease does not gain one (HF-28.3).
+	// Default: unchanged.
 	Lease *durationpb.Duration `protobuf:"bytes,6,opt,name=lease,proto3" json:"lease,omitempty"`
 	// New minimum hold time, counted from this renewal, up to 30 days. It replaces the previous one,
 	// even if that would end later (HF-28.3). Default, or 0: unchanged.
-	MinHold       *durationpb.Duration `protobuf:"bytes,7,opt,name=min_hold,json=minHold,proto3" json:"min_hold,omitempty"`
+	MinHold *durationpb.Duration `protobuf:"bytes,7,opt,name=min_hold,json=minHold,proto3" json:"min_hold,omitempty"`
+	// If set, the call does not renew the lease, but brings its deadline forward to one lease duration
+	// from now. The value is the index of the grant's latest renewal: `first_index` of that response if
+	// it is set, and otherwise `stamp.index`. After any later renewal the call changes nothing, so a
+	// delayed copy cannot undo an extension. It excludes `lease` and `min_hold` (HF-28.3).
+	ShortenAfter  uint64 `protobuf:"varint,8,opt,name=shorten_after,json=shortenAfter,proto3" json:"shorten_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1695,6 +1701,13 @@ func (x *RenewRequest) GetMinHold() *durationpb.Duration {
 		return x.MinHold
 	}
 	return nil
+}
+
+func (x *RenewRequest) GetShortenAfter() uint64 {
+	if x != nil {
+		return x.ShortenAfter
+	}
+	return 0
 }
 
 // RenewResponse reports the deadlines after a renewal.
@@ -3468,7 +3481,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"firstIndex\x121\n" +
 	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\x82\x02\n" +
+	"retryAfter\"\xa7\x02\n" +
 	"\fRenewRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3478,7 +3491,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n" +
 	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12/\n" +
 	"\x05lease\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x124\n" +
-	"\bmin_hold\x18\a \x01(\v2\x19.google.protobuf.DurationR\aminHold\"\xb7\x01\n" +
+	"\bmin_hold\x18\a \x01(\v2\x19.google.protobuf.DurationR\aminHold\x12#\n" +
+	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\"\xb7\x01\n" +
 	"\rRenewResponse\x12(\n" +
 	"\x05grant\x18\x01 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +

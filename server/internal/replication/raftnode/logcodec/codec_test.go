@@ -148,7 +148,8 @@ func TestRoundTripSingleField(t *testing.T) {
 			v := reflect.New(reflect.TypeOf(c).Elem())
 			seed := int64(40)
 			fill(v.Elem().FieldByIndex(path), &seed)
-			want := Entry{Version: c.MinVersion(), Commands: []locktable.Command{decodable(v)}}
+			command := decodable(v)
+			want := Entry{Version: command.MinVersion(), Commands: []locktable.Command{command}}
 			if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v, want %+v", got.Commands[0], want.Commands[0])
 			}

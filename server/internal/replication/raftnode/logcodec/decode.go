@@ -132,11 +132,12 @@ func (d *Decoder) command(command *logv1.Command) locktable.Command {
 	case *logv1.Command_Renew:
 		m := c.Renew
 		return &locktable.Renew{
-			Caller:    caller(m.SessionId, m.RequestId, m.Acked),
-			Grant:     locktable.GrantID(m.GrantId),
-			Namespace: d.str(m.Namespace),
-			Lease:     m.LeaseMs,
-			MinHold:   m.MinHoldMs,
+			Caller:       caller(m.SessionId, m.RequestId, m.Acked),
+			Grant:        locktable.GrantID(m.GrantId),
+			Namespace:    d.str(m.Namespace),
+			Lease:        m.LeaseMs,
+			MinHold:      m.MinHoldMs,
+			ShortenAfter: m.ShortenAfter,
 		}
 	case *logv1.Command_Cancel:
 		m := c.Cancel

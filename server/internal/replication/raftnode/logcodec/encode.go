@@ -117,13 +117,14 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 		}}
 	case *locktable.Renew:
 		m.Command = &logv1.Command_Renew{Renew: &logv1.Renew{
-			SessionId: uint64(c.Session),
-			RequestId: c.Request,
-			Acked:     c.Acked,
-			GrantId:   int64(c.Grant),
-			Namespace: e.str(c.Namespace),
-			LeaseMs:   c.Lease,
-			MinHoldMs: c.MinHold,
+			SessionId:    uint64(c.Session),
+			RequestId:    c.Request,
+			Acked:        c.Acked,
+			GrantId:      int64(c.Grant),
+			Namespace:    e.str(c.Namespace),
+			LeaseMs:      c.Lease,
+			MinHoldMs:    c.MinHold,
+			ShortenAfter: c.ShortenAfter,
 		}}
 	case *locktable.Cancel:
 		m.Command = &logv1.Command_Cancel{Cancel: &logv1.Cancel{

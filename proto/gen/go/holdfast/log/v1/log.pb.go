@@ -1575,7 +1575,9 @@ type Renew struct {
 	// New lease duration in milliseconds; 0 keeps the current one (HF-28.3).
 	LeaseMs int64 `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
 	// New minimum hold in milliseconds from now; 0 keeps the current one.
-	MinHoldMs     int64 `protobuf:"varint,7,opt,name=min_hold_ms,json=minHoldMs,proto3" json:"min_hold_ms,omitempty"`
+	MinHoldMs int64 `protobuf:"varint,7,opt,name=min_hold_ms,json=minHoldMs,proto3" json:"min_hold_ms,omitempty"`
+	// If not 0, shortens the lease instead, provided that its latest renewal was in this entry.
+	ShortenAfter  uint64 `protobuf:"varint,8,opt,name=shorten_after,json=shortenAfter,proto3" json:"shorten_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1655,6 +1657,13 @@ func (x *Renew) GetLeaseMs() int64 {
 func (x *Renew) GetMinHoldMs() int64 {
 	if x != nil {
 		return x.MinHoldMs
+	}
+	return 0
+}
+
+func (x *Renew) GetShortenAfter() uint64 {
+	if x != nil {
+		return x.ShortenAfter
 	}
 	return 0
 }
@@ -3601,7 +3610,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\rrelease_owner\x18\t \x01(\bR\freleaseOwner\x123\n" +
 	"\aparents\x18\n" +
 	" \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\x12\x1c\n" +
-	"\tnamespace\x18\v \x01(\tR\tnamespace\"\xcf\x01\n" +
+	"\tnamespace\x18\v \x01(\tR\tnamespace\"\xf4\x01\n" +
 	"\x05Renew\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3611,7 +3620,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\x12\x1c\n" +
 	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_ms\x18\x06 \x01(\x03R\aleaseMs\x12\x1e\n" +
-	"\vmin_hold_ms\x18\a \x01(\x03R\tminHoldMs\"\x89\x01\n" +
+	"\vmin_hold_ms\x18\a \x01(\x03R\tminHoldMs\x12#\n" +
+	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\"\x89\x01\n" +
 	"\x06Cancel\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +

@@ -1506,6 +1506,11 @@ func (m *Renew) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ShortenAfter != 0 {
+		i = encodeVarint(dAtA, i, uint64(m.ShortenAfter))
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.MinHoldMs != 0 {
 		i = encodeVarint(dAtA, i, uint64(m.MinHoldMs))
 		i--
@@ -3804,6 +3809,9 @@ func (m *Renew) SizeVT() (n int) {
 	}
 	if m.MinHoldMs != 0 {
 		n += 1 + sov(uint64(m.MinHoldMs))
+	}
+	if m.ShortenAfter != 0 {
+		n += 1 + sov(uint64(m.ShortenAfter))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -7920,6 +7928,25 @@ func (m *Renew) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.MinHoldMs |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ShortenAfter", wireType)
+			}
+			m.ShortenAfter = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ShortenAfter |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
