@@ -57,7 +57,8 @@ func TestTableComposesNoText(t *testing.T) {
 		return true
 	}
 	for _, path := range paths {
-		if diagnosticFile.MatchString(path) {
+		// Semantics version 0 did store text. Its recordings pin every word.
+		if diagnosticFile.MatchString(path) || path == "v0_rules.go" {
 			continue
 		}
 		file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)

@@ -3,7 +3,6 @@ package locktable
 import (
 	"cmp"
 	"slices"
-	"strconv"
 )
 
 // maxWaitScan limits the claims that a list of waits examines, and the blockers that it counts.
@@ -176,7 +175,7 @@ func (t *Table) MatchSession(id SessionID, query string) (metadata string, ok bo
 		return "", true
 	}
 	s, match := t.sessions[id], matcher(query)
-	if v := s.view(); match(v.Metadata) || match(v.Principal) || match(strconv.FormatUint(uint64(id), 10)) {
+	if v := s.view(); match(v.Metadata) || match(v.Principal) {
 		return "", true
 	}
 	for _, g := range s.grantViews(maxSearchedRequests) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"strconv"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -65,7 +67,8 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 		for i := range sessions {
 			after = sessions[i].ID
 			// The caller owns the session or may read its whole namespace, so no metadata is hidden from it.
-			if metadata, ok := t.MatchSession(after, req.GetQuery()); ok {
+			metadata, ok := t.MatchSession(after, req.GetQuery())
+			if ok || strings.Contains(strconv.FormatUint(uint64(after), 10), req.GetQuery()) {
 				info := protoconv.Session(&sessions[i], t.Time())
 				info.MatchedMetadata, resp.Sessions = metadata, append(resp.Sessions, info)
 			}
