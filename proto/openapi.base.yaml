@@ -29,7 +29,7 @@ components:
     bearerToken:
       type: http
       scheme: bearer
-      description: An API token, the admin token or a JWT. See docs/guides/authentication.md.
+      description: An API token, the admin token or a JWT. See docs/guides/access-control.md.
     clientCertificate:
       type: mutualTLS
       description: A client certificate. It is ignored if the request has a bearer token.

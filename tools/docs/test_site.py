@@ -145,21 +145,21 @@ def test_search(page):
     for query, document in [
         ("asyncio", "sdk-python/index.html"),
         ("QUOTA_EXCEEDED", "docs/reference/errors.html"),
-        ("production checklist", "docs/guides/production.html"),
-        ("nginx", "docs/guides/load-balancers.html"),
+        ("production checklist", "docs/guides/deploying.html"),
+        ("nginx", "docs/guides/deploying.html"),
     ]:
         box.fill(query)
         box.press("End")  # The theme searches when a key is released.
         link = results.locator(f'a[href*="{document}?h={query.split()[0].lower()}"]').first
         expect(link).to_be_visible()
     link.click()
-    expect(page.locator("article h1").last).to_contain_text("load balancer")
+    expect(page.locator("article h1").last).to_contain_text("Deploy a cluster")
 
 
 def test_navigation_leads_to_source_files(page):
     page.goto("index.html")
     page.locator(".md-tabs").get_by_role("link", name="Deploy").click()
-    page.locator(".md-sidebar--primary").get_by_role("link", name="Load balancers").click()
+    page.locator('.md-sidebar--primary a[href$="deploying.html"]:visible').first.click()
     page.get_by_role("link", name="nginx.conf").first.click()
     expect(page.locator("article pre")).to_contain_text("upstream holdfast {")
 

@@ -63,7 +63,7 @@ resource "aws_cloudwatch_metric_alarm" "node_down" {
 resource "aws_cloudwatch_metric_alarm" "cpu" {
   for_each            = local.nodes
   alarm_name          = "${var.name}-${each.key}-cpu-high"
-  alarm_description   = "The node uses over 85% of its CPUs. See docs/guides/capacity.md."
+  alarm_description   = "The node uses over 85% of its CPUs. See docs/guides/sizing.md."
   namespace           = "AWS/EC2"
   metric_name         = "CPUUtilization"
   dimensions          = { AutoScalingGroupName = aws_autoscaling_group.node[each.key].name }

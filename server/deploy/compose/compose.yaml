@@ -1,5 +1,5 @@
 # Three nodes with Prometheus and Grafana, for development. Run `make image` first, and see
-# docs/guides/containers.md. There is no TLS or authentication, so publish ports on 127.0.0.1 only.
+# docs/guides/installing.md. There is no TLS or authentication, so publish ports on 127.0.0.1 only.
 name: holdfast
 
 x-node: &node

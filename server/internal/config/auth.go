@@ -59,7 +59,7 @@ func (a Auth) Authenticator() authn.Config {
 // CheckFiles checks the settings and the files that they refer to. It does not contact providers.
 func (a Auth) CheckFiles() error {
 	if err := a.Authenticator().Validate(); err != nil {
-		return Errorf("see docs/guides/authentication.md", "%v", err)
+		return Errorf("see docs/guides/access-control.md", "%v", err)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func (c *Config) validateConsole() error {
 	}
 	provider, found := c.Auth.Provider(o.Provider)
 	if !found {
-		return Errorf("see docs/guides/authentication.md", "console.oidc.provider %q: must be the name of a provider in auth.oidc", o.Provider)
+		return Errorf("see docs/guides/access-control.md", "console.oidc.provider %q: must be the name of a provider in auth.oidc", o.Provider)
 	}
 	for _, origin := range o.AllOrigins(provider.Issuer) {
 		if !originPattern.MatchString(origin) {

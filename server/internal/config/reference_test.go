@@ -21,7 +21,7 @@ const (
 # Configuration reference
 
 A flag overrides an environment variable, which overrides a key in the file. Each dot in a key stands
-for one level of nesting. [Configuring a node](../guides/configuration.md) describes the syntax.
+for one level of nesting. [Configuring a node](../guides/installing.md#configure-a-node) describes the syntax.
 
 ## Node
 `

@@ -32,7 +32,7 @@ type PeerTLS struct {
 	AllowedIdentities []string `key:"allowed_identities" help:"URI or DNS SANs that identify a node; * matches within one segment or label (default: holdfast://node/*)"`
 }
 
-const tlsHint = "create the files with 'holdfast cert node', and set --tls-dir; see docs/guides/tls.md"
+const tlsHint = "create the files with 'holdfast cert node', and set --tls-dir; see docs/guides/security.md"
 
 // Enabled reports whether TLS is configured.
 func (t TLS) Enabled() bool { return t.Dir != "" || t.CertFile != "" }

@@ -31,7 +31,7 @@ func (c Config) validateExposure() error {
 		if address != "" && !isLoopback(address) {
 			return &ConfigError{
 				fmt.Sprintf("refusing to listen on non-loopback address %s without TLS and authentication", address),
-				"set --tls-dir and --admin-token-file (see docs/guides/tls.md), " +
+				"set --tls-dir and --admin-token-file (see docs/guides/security.md), " +
 					"or pass --insecure to give full control to anyone who can reach the node",
 			}
 		}

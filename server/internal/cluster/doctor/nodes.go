@@ -80,7 +80,7 @@ func (e *exam) security() bool {
 		id, health := m.GetNodeId(), m.GetHealth()
 		e.expiry("the certificate of "+id, health.GetCertificateExpireTime(), minCertificateValidity,
 			"replace its certificate files; the node reloads them without a restart")
-		e.expiry("a CA that "+id+" trusts", health.GetCaExpireTime(), minCAValidity, "rotate the CA as described in docs/guides/tls.md")
+		e.expiry("a CA that "+id+" trusts", health.GetCaExpireTime(), minCAValidity, "rotate the CA as described in docs/guides/security.md")
 		if health.GetTlsReloadFailed() {
 			e.report(Warning, "repair them before the node restarts; its log has the cause", "the TLS files of %s are invalid", id)
 		}

@@ -34,7 +34,7 @@ func (e *exam) peers() bool {
 		}
 		if len(rejected) > 0 {
 			e.report(criticalIf(affectsVoters), "restart no node; give every node the CAs of all node certificates and the same "+
-				"tls and auth settings, and check the clocks; see docs/guides/tls.md",
+				"tls and auth settings, and check the clocks; see docs/guides/security.md",
 				"a new connection from %s to %s is not trusted: %s", m.GetNodeId(), ids(rejected), rejected[0].GetError())
 		}
 		if len(failed) > 0 {

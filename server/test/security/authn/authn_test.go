@@ -122,7 +122,7 @@ func TestTokensOnRestartedNode(t *testing.T) {
 	withCreated(0)
 }
 
-// HF-14.5: the procedure in docs/guides/authentication.md.
+// HF-14.5: the procedure in docs/guides/access-control.md.
 func TestRecoverLostAdminToken(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "")

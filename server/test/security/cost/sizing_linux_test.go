@@ -21,7 +21,7 @@ const (
 type workload struct{ clients, rate, locks int }
 
 // BenchmarkSizing reports the resources that three secured, encrypted nodes use under each workload.
-// It prints the rows of the table in docs/guides/sizing.md.
+// It prints a table row for each, on which the estimates in docs/guides/sizing.md are based.
 func BenchmarkSizing(b *testing.B) {
 	var rows []string
 	for _, w := range []workload{

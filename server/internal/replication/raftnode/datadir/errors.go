@@ -81,7 +81,7 @@ func (e *StartError) Hint() string {
 	case KeysetMissing:
 		return "restore this node's latest " + KeysetFile + ", or " + rejoinHint
 	case NotEncrypted:
-		return "existing data is not converted: start without --encryption-key, or replace this node as described in docs/guides/encryption.md"
+		return "existing data is not converted: start without --encryption-key, or replace this node as described in docs/guides/audit.md"
 	case Superseded:
 		return rejoinHint + "; see docs/guides/disaster-recovery.md"
 	case Yielded:
