@@ -24,7 +24,7 @@
   </modules>
 
   <properties>
-    <!-- The oldest supported versions, as stated in docs/guides/spring.md. The Spring modules are built against them. -->
+    <!-- The oldest supported versions, as stated in docs/guides/integrations.md. The Spring modules are built against them. -->
     <shedlock.oldest>5.10.0</shedlock.oldest>
     <spring-boot.oldest>3.2.0</spring-boot.oldest>
     <spring-integration.oldest>6.2.0</spring-integration.oldest>

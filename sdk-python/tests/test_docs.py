@@ -46,7 +46,8 @@ def test_snippet(url: str, number: int) -> None:
 
 
 def test_serverless_recipe(url: str) -> None:
-    (recipe,) = re.findall(CODE_BLOCK, (ROOT / "docs/guides/serverless.md").read_text())
+    guide = (ROOT / "docs/guides/integrations.md").read_text()
+    (recipe,) = re.findall(CODE_BLOCK, guide.split("\n## Serverless functions\n")[1])
     invoke = "print(*(handler({'order': 'serverless'}, None)['token'] for _ in range(2)))"
     first, second = run(url, "-c", recipe.replace("http://127.0.0.1:7480", url) + invoke).split()
     assert int(first) < int(second)

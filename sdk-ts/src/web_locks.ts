@@ -1,6 +1,6 @@
 /**
  * The Web Locks API (`navigator.locks`) across processes and machines, for Node and browsers.
- * docs/guides/web-locks.md lists the differences.
+ * docs/guides/integrations.md lists the differences.
  *
  * @module
  */

@@ -1,4 +1,4 @@
-"""An APScheduler job that every replica schedules and one runs. See docs/guides/scheduled-jobs.md."""
+"""An APScheduler job that every replica schedules and one runs. See docs/guides/coordination.md."""
 
 import os
 import signal

@@ -1,4 +1,4 @@
-"""A Celery task that runs once, however often it is sent. See docs/guides/python-frameworks.md."""
+"""A Celery task that runs once, however often it is sent. See docs/guides/integrations.md."""
 
 import os
 

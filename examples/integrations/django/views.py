@@ -1,6 +1,6 @@
 """A Django view that handles one request at a time for each order, across all processes.
 
-See docs/guides/python-frameworks.md.
+See docs/guides/integrations.md.
 """
 
 import logging

@@ -1,5 +1,5 @@
 -- Reads or writes the value in the hash KEYS[1], unless the fencing token ARGV[1] is stale.
--- ARGV[2] is the value to write. Without it, the script reads. See docs/guides/redis.md.
+-- ARGV[2] is the value to write. Without it, the script reads. See docs/guides/fencing.md.
 local token, value = ARGV[1], ARGV[2]
 if not string.find(token, '^%d+$') then
   return redis.error_reply('ERR the fencing token must be a decimal integer')

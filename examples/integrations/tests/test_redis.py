@@ -1,4 +1,4 @@
-"""Runs the fencing script of docs/guides/redis.md in Redis (HF-6.2, HF-6.3, HF-6.4)."""
+"""Runs the fencing script of docs/guides/fencing.md in Redis (HF-6.2, HF-6.3, HF-6.4)."""
 
 import itertools
 

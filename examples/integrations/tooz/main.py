@@ -1,4 +1,4 @@
-"""Uses Holdfast through tooz. See docs/guides/python-frameworks.md."""
+"""Uses Holdfast through tooz. See docs/guides/integrations.md."""
 
 import os
 

@@ -1,4 +1,4 @@
-// A NestJS job that every replica schedules and one runs. See docs/guides/scheduled-jobs.md.
+// A NestJS job that every replica schedules and one runs. See docs/guides/coordination.md.
 import { createClient, type Handle } from "@holdfast/client";
 import { Injectable, Logger, Module, type OnApplicationShutdown } from "@nestjs/common";
 import { Cron, ScheduleModule } from "@nestjs/schedule";

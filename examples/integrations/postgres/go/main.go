@@ -1,5 +1,5 @@
 // This program locks an account in PostgreSQL, and fences every access to it. Each line of input is an
-// amount to deposit, and 0 reads the balance. See docs/guides/postgresql.md.
+// amount to deposit, and 0 reads the balance. See docs/guides/fencing.md.
 package main
 
 import (

@@ -12,7 +12,7 @@ import java.util.Scanner;
 
 /**
  * Locks an account in PostgreSQL, and fences every access to it. Each line of input is an amount to deposit, and 0
- * reads the balance. See docs/guides/postgresql.md.
+ * reads the balance. See docs/guides/fencing.md.
  */
 public final class Account {
   private static final String RESOURCE = "accounts/7";

@@ -1,5 +1,5 @@
 // Locks an account in PostgreSQL, and fences every access to it. Each line of input is an amount to
-// deposit, and 0 reads the balance. See docs/guides/postgresql.md.
+// deposit, and 0 reads the balance. See docs/guides/fencing.md.
 import { createInterface } from "node:readline";
 import { createClient } from "@holdfast/client";
 import { Sql, StaleError } from "@holdfast/client/fence";

@@ -1,6 +1,6 @@
 """Locks an account in PostgreSQL, and fences every access to it.
 
-Each line of input is an amount to deposit, and 0 reads the balance. See docs/guides/postgresql.md.
+Each line of input is an amount to deposit, and 0 reads the balance. See docs/guides/fencing.md.
 """
 
 import os
