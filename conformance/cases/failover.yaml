@@ -39,7 +39,7 @@ cases:
       - expect $b.token > $a.token
 
   - name: tokens increase across failover
-    clauses: [HF-6.2, HF-6.1]
+    clauses: [HF-6.2, HF-6.1, HF-6.5]
     nodes: 3
     steps:
       - A: acquire orders/1 -> granted $a

@@ -14,6 +14,8 @@ import (
 var (
 	clauseLine       = regexp.MustCompile(`^- \*{0,2}(\d+\.\d+[a-z]?)\*{0,2} `)
 	requiredSections = regexp.MustCompile(`^(2|3|4|5|6|7|8|10|11)\.`)
+	// No case can replace the files of a node. The server's own tests cite these clauses, which `make clauses` checks.
+	storageClauses = []string{"6.6", "10.11", "10.12", "10.13", "10.20"}
 )
 
 // checkClauses compares the cases with the semantics document at path. It prints every citation of
@@ -47,7 +49,7 @@ func checkClauses(path string) (ok bool, err error) {
 		}
 	}
 	for _, clause := range all {
-		if requiredSections.MatchString(clause) && !cited["HF-"+clause] {
+		if requiredSections.MatchString(clause) && !slices.Contains(storageClauses, clause) && !cited["HF-"+clause] {
 			fmt.Printf("HF-%s is not cited by any case\n", clause)
 			ok = false
 		}

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/conformance/internal/hosts"
 	"github.com/holdfast-dev/holdfast/conformance/internal/wire"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -55,7 +54,7 @@ type worker struct {
 }
 
 func main() {
-	if path := os.Getenv(hosts.Variable); path != "" {
+	if path := os.Getenv("CONFORMANCE_HOSTS_FILE"); path != "" {
 		resolveFrom(path)
 	}
 	d := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},

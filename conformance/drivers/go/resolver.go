@@ -38,7 +38,7 @@ func answerQuery(conn net.Conn, path string) error {
 	if err := m.Unpack(query); err != nil {
 		return err
 	}
-	hosts, err := os.ReadFile(path) //nolint:gosec // the runner chose the path
+	hosts, err := os.ReadFile(path)
 	if err != nil {
 		return err
 	}

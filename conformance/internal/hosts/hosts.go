@@ -47,8 +47,8 @@ func Set(name string, addresses ...string) error {
 		}
 	}
 	// A driver must never see a partial file.
-	if err := os.WriteFile(path+".new", []byte(text.String()), 0o600); err != nil { //nolint:gosec // Create chose the path
+	if err := os.WriteFile(path+".new", []byte(text.String()), 0o600); err != nil {
 		return err
 	}
-	return os.Rename(path+".new", path) //nolint:gosec // as above
+	return os.Rename(path+".new", path)
 }

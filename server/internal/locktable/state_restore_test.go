@@ -19,7 +19,7 @@ func TestRestoreFreesConsumedRecords(t *testing.T) {
 		record := binary.AppendVarint([]byte{byte(recordGrant)}, int64(i*7919%grants)) // shuffled IDs
 		data = append(binary.AppendUvarint(data, size), append(record, make([]byte, size-len(record))...)...)
 	}
-	var l loader
+	l := loader{t: newTable(DefaultTuning)}
 	for record, err := range codec.ReadRecords(bytes.NewReader(append(data, 0))) {
 		if err != nil || l.load(record) != nil {
 			t.Fatal("cannot load record: ", err)

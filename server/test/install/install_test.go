@@ -72,7 +72,7 @@ func publish(t *testing.T) string {
 // startServer returns the URL of a development node.
 func startServer(t *testing.T, program string) string {
 	t.Helper()
-	cmd := exec.Command(program, "dev", "--client-port", "0", "--until-stdin-ends", "-o", "json")
+	cmd := exec.Command(program, "dev", "--temporary", "--client-port", "0", "--until-stdin-ends", "-o", "json")
 	stdin, err := cmd.StdinPipe()
 	check(t, err)
 	stdout, err := cmd.StdoutPipe()
@@ -96,7 +96,7 @@ func TestInstallFromGit(t *testing.T) {
 	t.Run("server", func(t *testing.T) {
 		shell(t, bin, "./holdfast lock job -- echo locked", "locked")
 		shell(t, bin, "./holdfast version", shell(t, os.Getenv("CLONE"), "git rev-parse --short=12 HEAD", ""))
-		shell(t, bin, "./holdfast dev --client-port 0 --until-stdin-ends < /dev/null", "This build has no web console")
+		shell(t, bin, "./holdfast dev --temporary --client-port 0 --until-stdin-ends < /dev/null", "This build has no web console")
 		resp, err := http.Get(url + "/ui/")
 		check(t, err)
 		defer resp.Body.Close()
