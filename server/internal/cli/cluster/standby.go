@@ -44,7 +44,8 @@ locks are lost. --endpoints must include a standby. No process has to be restart
 
 The command is refused while it or a standby is in contact with the primary, and it needs a
 majority of the standbys. It is safe to repeat. Without the primary's quorum, only the
-administrators in the nodes' configuration can run it. See docs/guides/standby.md.`,
+administrators in the nodes' configuration can run it.
+See docs/guides/disaster-recovery.md.`,
 		Example: `  holdfast standby promote --dry-run
   holdfast standby promote --grace 1m
   holdfast standby promote --exclude dr2,dr3`,

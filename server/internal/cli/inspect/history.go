@@ -34,7 +34,7 @@ ancestor that covers the lock. If records are missing, the output says which.
 A time is 03:12, 03:12:45, "yesterday 03:12", "2027-01-02 03:12", RFC 3339, Unix
 seconds, or an age such as "10m ago". Times are local unless they have a zone, as in
 03:12Z. --at 03:12 covers that whole minute, and --at 03:12:45 that second.
-See docs/guides/history.md.`,
+See docs/guides/console.md.`,
 		Example: `  holdfast history nightly-report --at 03:12
   holdfast history orders --subtree --since "10m ago"
   holdfast history orders/42 --output json | jq '.intervals[] | select(.result == "revoked")'`,
