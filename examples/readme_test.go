@@ -84,11 +84,8 @@ func TestReadme(t *testing.T) {
 		{
 			PERMITS
 		}
-		{
-			DECLARE
-		}
-		if worked != 4 {
-			t.Error("the work was not done under the semaphore and the declaration")
+		if worked != 3 {
+			t.Error("the work was not done under the semaphore")
 		}
 		runs := 0
 		for range 2 {
@@ -100,21 +97,6 @@ func TestReadme(t *testing.T) {
 		if runs != 1 {
 			t.Error("scheduled runs:", runs)
 		}
-		contending, stop := context.WithCancel(ctx)
-		go func() {
-			for contending.Err() == nil {
-				other.Lock("cache/owner").Do(contending, func(context.Context, *holdfast.Handle) error { return nil })
-			}
-		}()
-		func() {
-			defer stop()
-			YIELD
-			select {
-			case <-h.ReleaseRequested():
-			default:
-				t.Error("no release was requested")
-			}
-		}()
 		{
 			c := other
 			ERRORS
@@ -151,7 +133,7 @@ func codeBlocks(t *testing.T, language string) [][]string {
 func TestReadmeSnippets(t *testing.T) {
 	t.Parallel()
 	found := codeBlocks(t, "go")
-	parts := []string{"HOLD", "NEST", "CLOSE", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "YIELD", "DECLARE", "ERRORS", "ANYRPC", "TESTING"} // in README order
+	parts := []string{"HOLD", "NEST", "CLOSE", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "ERRORS", "ANYRPC", "TESTING"} // in README order
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
 	}
