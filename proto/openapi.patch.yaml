@@ -71,6 +71,7 @@ components:
     holdfast.v1.RevokeSessionRequest: {required: [sessionId]}
     holdfast.v1.RevokeTokenRequest: {required: [id]}
     holdfast.v1.SetPolicyRequest: {required: [policy]}
+    holdfast.v1.CheckPolicyRequest: {required: [policy]}
 
     # Responses. JSON omits zero values, so only a field that is never zero can be required.
     holdfast.v1.AcquireResponse: {required: [outcome, stamp]}

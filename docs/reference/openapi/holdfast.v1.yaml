@@ -1004,6 +1004,7 @@ components:
       title: CheckPolicyRequest
       additionalProperties: false
       description: CheckPolicyRequest contains the policy that a SetPolicyRequest would have.
+      required: [policy]
     holdfast.v1.CheckPolicyResponse:
       type: object
       title: CheckPolicyResponse

@@ -97,7 +97,7 @@ func TestConsumerOrder(t *testing.T) {
 	for _, c := range s.consumers() {
 		got = append(got, fmt.Sprintf("%T", c))
 	}
-	want := []string{"audit.consumer", "*guard.Publisher", "*proposer.Proposer", "*tracing.Tracer", "*waiters.Waiters", "*watch.Hub"}
+	want := []string{"*audit.consumer", "*guard.Publisher", "*proposer.Proposer", "*tracing.Tracer", "*waiters.Waiters", "*watch.Hub"}
 	if !slices.Equal(got[:len(want)], want) {
 		t.Errorf("consumers = %v, want them to start with %v", got, want)
 	}
