@@ -97,7 +97,10 @@ components:
     holdfast.v1.ListLocksResponse: {required: [stamp, cluster]}
     holdfast.v1.ListSessionsResponse: {required: [stamp, cluster]}
     holdfast.v1.Lock: {required: [name]}
-    holdfast.v1.Member: {required: [nodeId, role]}
+    holdfast.v1.Member:
+      required: [nodeId, role]
+      # The only duration that can be negative.
+      properties: {clockOffset: {$ref: null, type: string, pattern: '^-?[0-9]{1,12}(\.[0-9]{1,9})?s$'}}
     holdfast.v1.OpenSessionResponse: {required: [sessionId, ttl, deadlines, stamp, cluster]}
     holdfast.v1.ReleaseResponse: {required: [stamp]}
     holdfast.v1.RenewResponse: {required: [grant, stamp]}

@@ -4073,7 +4073,8 @@ components:
           description: |-
             Time by which the member's clock is ahead of the responding node's, or behind it if negative. It is too
              low by the network delay. Unset if the member could not be reached or does not report its clock.
-          $ref: '#/components/schemas/google.protobuf.Duration'
+          type: string
+          pattern: '^-?[0-9]{1,12}(\.[0-9]{1,9})?s$'
       title: Member
       additionalProperties: false
       description: Member describes one node of the cluster.
