@@ -1,11 +1,8 @@
 package locktable
 
 import (
-	"bytes"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 )
 
 // Scans list the children of a name and search for substrings (HF-9.6). They use no index of their own,
@@ -100,8 +97,10 @@ func (ns *namespace) childrenToward(parent string, roots []string, from string, 
 	return locks, ""
 }
 
-// ScanMatches is like ScanChildren for the names in roots that contain query, ignoring case.
-func (t *Table) ScanMatches(namespace, query string, roots []string, from string, limit int) (locks []LockSummary, next string) {
+// ScanMatches is like ScanChildren for the names in roots that match.
+func (t *Table) ScanMatches(
+	namespace string, match func(name string) bool, roots []string, from string, limit int,
+) (locks []LockSummary, next string) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
 		return nil, ""
@@ -111,8 +110,7 @@ func (t *Table) ScanMatches(namespace, query string, roots []string, from string
 		return nil, ""
 	}
 	locks, next = ns.scan(span{max(spans[0].start, from), spans[0].end}, min(limit, maxScanResults),
-		matcher(query),
-		func(position string) string { return position })
+		match, func(position string) string { return position })
 	if next == "" && len(spans) > 1 {
 		next = spans[1].start
 	}
@@ -131,27 +129,6 @@ func (ns *namespace) spansOf(roots []string, from string) (spans []span) {
 		}
 	}
 	return spans
-}
-
-// matcher returns a function that reports whether a text contains query, ignoring case.
-func matcher(query string) func(text string) bool {
-	needle, buf := appendFolded(nil, query), make([]byte, 0, MaxNameBytes)
-	return func(text string) bool { return bytes.Contains(appendFolded(buf, text), needle) }
-}
-
-// appendFolded goes through upper case, because a letter can have several lower-case forms, such as σ and ς.
-func appendFolded(to []byte, text string) []byte {
-	for _, c := range text {
-		switch {
-		case c >= utf8.RuneSelf:
-			to = utf8.AppendRune(to, unicode.ToLower(unicode.ToUpper(c)))
-		case 'A' <= c && c <= 'Z':
-			to = append(to, byte(c+'a'-'A'))
-		default:
-			to = append(to, byte(c))
-		}
-	}
-	return to
 }
 
 // scan performs one step. It reads whole buckets, and then the recent locks among the names that those

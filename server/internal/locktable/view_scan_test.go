@@ -10,10 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 )
 
 type scanFunc func(namespace, selector string, roots []string, from string, limit int) ([]LockSummary, string)
+
+func (f *fixture) scanQuery(namespace, query string, roots []string, from string, limit int) ([]LockSummary, string) {
+	return f.ScanMatches(namespace, search.Matcher(query), roots, from, limit)
+}
 
 // scanUpTo runs a scan until it ends or has returned limit locks.
 func scanUpTo(limit int, scan scanFunc, selector string, roots ...string) (all []LockSummary, steps int) {
@@ -56,7 +61,7 @@ func TestScansMatchBruteForce(t *testing.T) {
 			check(func(name string) bool {
 				return strings.Contains(strings.ToLower(name), strings.ToLower(query)) &&
 					slices.ContainsFunc(roots, func(root string) bool { return lockname.InSubtree(name, root) })
-			}, f.ScanMatches, query, roots...)
+			}, f.scanQuery, query, roots...)
 		}
 	}
 }
@@ -67,7 +72,7 @@ func TestScanStepsAreBounded(t *testing.T) {
 	if locks, steps := scanUpTo(100, f.ScanChildren, "", ""); len(locks) != 1 || steps != 1 {
 		t.Errorf("listed %d top-level names in %d steps, want 1 in 1", len(locks), steps)
 	}
-	if _, steps := scanUpTo(100, f.ScanMatches, "missing", ""); steps < 5 {
+	if _, steps := scanUpTo(100, f.scanQuery, "missing", ""); steps < 5 {
 		t.Errorf("searched in %d steps, want at least 5", steps)
 	}
 }
@@ -86,8 +91,8 @@ func BenchmarkScanMillion(b *testing.B) {
 			runtime.GC()
 			b.Run("top level", benchmarkScan(f.ScanChildren, "", "", 1))
 			b.Run("children", benchmarkScan(f.ScanChildren, "t", "t", 100))
-			b.Run("common string", benchmarkScan(f.ScanMatches, "ab", "", 100))
-			b.Run("missing string", benchmarkScan(f.ScanMatches, "missing", "", 0))
+			b.Run("common string", benchmarkScan(f.scanQuery, "ab", "", 100))
+			b.Run("missing string", benchmarkScan(f.scanQuery, "missing", "", 0))
 		})
 	}
 }

@@ -168,13 +168,10 @@ func (s *session) grantViews(limit int) (views []HolderView) {
 // maxSearchedRequests is how many of a session's grants, and of its waits, MatchSession examines.
 const maxSearchedRequests = 16
 
-// MatchSession reports whether a live session has query in its description or, failing that, in the metadata
+// MatchSession reports whether a live session has a match in its description or, failing that, in the metadata
 // of a grant or wait, which it then returns (HF-9.1).
-func (t *Table) MatchSession(id SessionID, query string) (metadata string, ok bool) {
-	if query == "" {
-		return "", true
-	}
-	s, match := t.sessions[id], matcher(query)
+func (t *Table) MatchSession(id SessionID, match func(text string) bool) (metadata string, ok bool) {
+	s := t.sessions[id]
 	if v := s.view(); match(v.Metadata) || match(v.Principal) {
 		return "", true
 	}

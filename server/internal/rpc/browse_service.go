@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
@@ -85,7 +86,7 @@ func (s browseService) SearchLocks(ctx context.Context, req *v1.SearchLocksReque
 	if err := cmp.Or(protoconv.CheckQuery(req.GetQuery()), protoconv.CheckPrefix(req.GetPrefix())); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	page, err := s.scan(ctx, req, protoconv.Matches, req.GetPrefix(), (*locktable.Table).ScanMatches, req.GetQuery())
+	page, err := s.scan(ctx, req, protoconv.Matches, req.GetPrefix(), scanMatches, req.GetQuery())
 	return &v1.SearchLocksResponse{
 		Locks: page.GetLocks(), NextPageToken: page.GetNextPageToken(), Stamp: page.GetStamp(), Cluster: page.GetCluster(),
 	}, err
@@ -97,8 +98,12 @@ type scanRequest interface {
 	GetStale() bool
 }
 
-// scanStep is ScanChildren, whose selector is the parent, or ScanMatches, whose selector is the query.
+// scanStep is ScanChildren, whose selector is the parent, or scanMatches, whose selector is the query.
 type scanStep func(t *locktable.Table, namespace, selector string, roots []string, from string, limit int) ([]locktable.LockSummary, string)
+
+func scanMatches(t *locktable.Table, namespace, query string, roots []string, from string, limit int) ([]locktable.LockSummary, string) {
+	return t.ScanMatches(namespace, search.Matcher(query), roots, from, limit)
+}
 
 // scan fills a page from the visible names at or below prefix. Log entries are applied between its steps,
 // so each step is authorized and redacted separately (HF-9.6).

@@ -111,7 +111,7 @@ func TestSearchesIgnoreCaseInEveryScript(t *testing.T) {
 	s, _ := newTableServices(1, func(int) locktable.Command {
 		return acquireCommand("Émile-ΟΔΟΣ", 0, locktable.X, "Émile-ΟΔΟΣ")
 	})
-	for query, want := range map[string]int{"émile": 1, "ÉMILE": 1, "οδος": 1, "οδοσ": 1, "emile": 0} {
+	for query, want := range map[string]int{"émile": 1, "ÉMILE": 1, "e\u0301mile": 1, "οδος": 1, "οδοσ": 1, "emile": 0} {
 		locks := mustRead(browseService{s}.SearchLocks(t.Context(), &v1.SearchLocksRequest{Query: query, Stale: true})).GetLocks()
 		sessions := mustRead(sessionService{s}.ListSessions(t.Context(), &v1.ListSessionsRequest{Query: query, Stale: true})).GetSessions()
 		if len(locks) != want || len(sessions) != want || want > 0 && sessions[0].GetMatchedMetadata() != "Émile-ΟΔΟΣ" {

@@ -12,6 +12,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
@@ -57,6 +58,7 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 		return nil, apierror.ToConnect(err)
 	}
 	resp, more := &v1.ListSessionsResponse{}, false
+	match := search.Matcher(req.GetQuery())
 	err := s.readTable(ctx, req.GetStale(), need, resp, func(t *tableView) {
 		principal := "" // all principals
 		if !t.filter.Visible("") {
@@ -67,7 +69,7 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 		for i := range sessions {
 			after = sessions[i].ID
 			// The caller owns the session or may read its whole namespace, so no metadata is hidden from it.
-			metadata, ok := t.MatchSession(after, req.GetQuery())
+			metadata, ok := t.MatchSession(after, match)
 			if ok || strings.Contains(strconv.FormatUint(uint64(after), 10), req.GetQuery()) {
 				info := protoconv.Session(&sessions[i], t.Time())
 				info.MatchedMetadata, resp.Sessions = metadata, append(resp.Sessions, info)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -66,7 +67,7 @@ func (w *world) browse(namespace string) {
 	now, roots := w.table.Time(), partial.Subtrees("")
 	w.table.ScanChildren(namespace, "", []string{""}, "", 2)
 	w.table.ScanChildren(namespace, names[0], partial.Subtrees(names[0]), "", pageSize)
-	matches, _ := w.table.ScanMatches(namespace, "x", roots, "", pageSize)
+	matches, _ := w.table.ScanMatches(namespace, search.Matcher("x"), roots, "", pageSize)
 	found := &v1.SearchLocksResponse{}
 	for i := range matches {
 		found.Locks = append(found.Locks, protoconv.LockSummary(&matches[i], now))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -35,8 +36,7 @@ func (r *Record) Targets() (targets []string) {
 
 // Concerns reports whether text occurs in a target or a lock name, in any case.
 func (r *Record) Concerns(text string) bool {
-	text = strings.ToLower(text)
-	contains := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
+	contains := search.Matcher(text)
 	return slices.ContainsFunc(r.Locks, func(l Lock) bool { return contains(l.Name) }) || slices.ContainsFunc(r.Targets(), contains)
 }
 

@@ -35,7 +35,7 @@ func TestTargetsNameWhatChanged(t *testing.T) {
 // HF-17.7
 func TestConcernsSearchesTargetsAndLockNames(t *testing.T) {
 	r := Record{Action: "lock.revoke", Principal: "cert:ops", Target: "token:Billing", Locks: []Lock{{Name: "jobs/Émile"}}}
-	for text, want := range map[string]bool{"billing": true, "émile": true, "ops": false} {
+	for text, want := range map[string]bool{"billing": true, "émile": true, "e\u0301mile": true, "ops": false} {
 		if got := r.Concerns(text); got != want {
 			t.Errorf("%q: got %t", text, got)
 		}
