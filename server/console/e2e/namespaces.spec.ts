@@ -17,7 +17,7 @@ test("an operator follows a namespace to its home", async ({ page, origins }) =>
     holdfast("acquire ledger --namespace billing --ttl 1h");
     holdfast("namespace move billing --to c1 --drain-timeout 1h --detach");
 
-    await page.goto(`${c1[0]}/ui/namespaces`);
+    await page.goto(`${c1[0]}/ui/namespaces?filter=Bill`);
     await expect(panel(page, "Clusters")).toContainText(/c1 This cluster.*Directory.*Ready.*c2.*Member.*Ready/);
     await expect(panel(page, "Homes")).toContainText(/billing.*Draining c2 to c1, 1 grant left/);
     await expect(page.getByRole("link", { name: "billing" })).toHaveAttribute("href", `${c2[0]}/ui/locks?ns=billing`);

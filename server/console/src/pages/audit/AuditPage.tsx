@@ -13,6 +13,7 @@ import { Empty, Loaded } from "@/components/states";
 import { TimeInput, useTimeParam } from "@/components/TimeInput";
 import { formatTime, humanize, NONE, printable } from "@/lib/format";
 import { useParam } from "@/lib/location";
+import { contains } from "@/lib/search";
 
 const CATEGORIES = [
   { value: "admin", label: "Administration" },
@@ -48,8 +49,8 @@ const MAX_TARGETS = 3;
 
 /** Shows the first few things that a record is about, starting with those that the filter has matched. */
 function Targets({ record: { locks, targets, namespace } }: { record: AuditRecord }) {
-  const filter = useParam("target")[0].toLowerCase();
-  const isMatch = (text: string) => Number(text.toLowerCase().includes(filter));
+  const [filter] = useParam("target");
+  const isMatch = (text: string) => Number(contains(text, filter));
   const names = locks.map(({ name }) => name);
   const all = [...names, ...targets].map((text, i) =>
     namespace && (i < names.length || i === 0) ? `${namespace}: ${text}` : text,

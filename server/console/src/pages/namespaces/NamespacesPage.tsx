@@ -14,6 +14,7 @@ import { Footnote, Page, Panel, Tag, type Tone } from "@/components/layout";
 import { Empty, Loaded, Notice } from "@/components/states";
 import { formatCount, formatDuration, humanize, NONE, plural, printable } from "@/lib/format";
 import { useLinks, useParam } from "@/lib/location";
+import { contains } from "@/lib/search";
 
 const MAX_ROWS = 100;
 
@@ -116,7 +117,7 @@ function Homes({ directory }: { directory: GetDirectoryResponse }) {
   const links = useLinks();
   const [filter] = useParam("filter");
   const rows = directory.namespaces.filter(
-    ({ namespace, cluster }) => namespace.includes(filter) || cluster === filter,
+    ({ namespace, cluster }) => contains(namespace, filter) || cluster === filter,
   );
   return (
     <Panel

@@ -14,6 +14,7 @@ import { OtherClusters } from "@/components/OtherClusters";
 import { AuthenticationOff, Empty, Loaded, Notice, ReadTimeContext } from "@/components/states";
 import { lastChange } from "@/lib/clusters";
 import { formatCount, formatDuration, formatTime } from "@/lib/format";
+import { contains } from "@/lib/search";
 import { CreateToken } from "./CreateToken";
 
 // The doctor and the alert warn from the same time on (HF-26.11).
@@ -36,7 +37,7 @@ const byNameAndAge = (a: ApiToken, b: ApiToken) => compare(a.name, b.name) || cr
 
 /** A secret finds its token too, because it contains the ID. */
 const matches = ({ id, name, createdBy }: ApiToken, text: string) =>
-  text.includes(id) || [`token:${name}`, id, createdBy].some((value) => value.toLowerCase().includes(text));
+  contains(text, id) || [`token:${name}`, id, createdBy].some((value) => contains(value, text));
 
 export function TokensPage() {
   const mayEdit = useAllowed("admin");
@@ -50,7 +51,7 @@ export function TokensPage() {
   // The search is not in the URL, because it may be a pasted secret.
   const [{ search, page: wanted }, setView] = useState({ search: "", page: 1 });
   const sorted = useMemo(() => read.data?.rows.toSorted(byNameAndAge) ?? [], [read.data]);
-  const found = sorted.filter((token) => matches(token, search.trim().toLowerCase()));
+  const found = sorted.filter((token) => matches(token, search.trim()));
   const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));
   const page = Math.min(wanted, pages);
   const paging = {
