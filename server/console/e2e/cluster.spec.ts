@@ -147,6 +147,13 @@ test("a node that restarts without a quorum is not shown as healthy", async ({ p
   await submitToken(page, cluster.tokens.admin);
   await expect(page.getByRole("alert")).toContainText(/No quorum.*Restart or reconnect n2, n3/);
   await expect(main).toContainText("1 of 3");
+  await expect(main).toContainText("Sessions–Grants–Waiting–");
   await navigate(page, "Doctor");
   await expect(panel(page, "Findings")).toContainText("Criticalquorum");
+  await expect(panel(page, "Findings")).not.toContainText("is not active yet");
+
+  // The node has applied nothing, or else a snapshot that it may show.
+  const { stamp } = await cluster.call("BrowseService/ListWaits", { stale: true });
+  await navigate(page, "Overview");
+  await expect(panel(page, "Blocking now")).toContainText(stamp.index ? "Nothing is blocked" : "without a quorum");
 });

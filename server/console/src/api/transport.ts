@@ -3,6 +3,7 @@ import { createClient, type Interceptor } from "@connectrpc/connect";
 import { callUnaryMethod } from "@connectrpc/connect-query";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { ErrorReason } from "@gen/errors_pb";
+import type { Stamp } from "@gen/types_pb";
 import { apiRoot } from "@/lib/root";
 import { credentials, refresh, signOut } from "./credentials";
 import { describeError, reasonOf } from "./errors";
@@ -31,7 +32,10 @@ const fallBackToStaleRead: Interceptor = (next) => async (request) => {
   } catch (error) {
     if (request.stream || !("stale" in request.message) || reasonOf(error) !== ErrorReason.NO_QUORUM) throw error;
     request.message.stale = true;
-    return next(request);
+    const response = await next(request);
+    // A node that has restarted applies nothing until there is a leader, so its empty table is no answer.
+    if ((response.message as { stamp?: Stamp }).stamp?.index === 0n) throw error;
+    return response;
   }
 };
 

@@ -140,7 +140,8 @@ func (e *exam) versions() bool {
 	}
 	if len(groups) > 1 {
 		e.report(Warning, "finish the rolling upgrade, or roll it back", "members run different versions: %s", strings.Join(groups, "; "))
-	} else if len(groups) == 1 && e.reachable()[0].GetMaxSemanticsVersion() > active {
+	} else if len(groups) == 1 && e.status.GetHealthy() && e.reachable()[0].GetMaxSemanticsVersion() > active {
+		// Without a leader, a node that has restarted has not applied the activation again.
 		e.report(Warning, "it is activated once every member responds and supports it; upgrade or remove any that is unreachable",
 			"semantics version %d is not active yet", e.reachable()[0].GetMaxSemanticsVersion())
 	}

@@ -78,6 +78,7 @@ var faults = map[string]func(*status){
 	"critical 2 of 3 voters are working|warning n1 is 2000 entries behind": func(s *status) { s.Members[1].Lag = 2000 },
 	"critical the cluster cannot commit|warning voter n1|warning voter n2": func(s *status) {
 		s.Healthy, s.Members[1].Reachable, s.Members[2].Reachable = false, false, false
+		s.SemanticsVersion = 0 // as after a restart
 	},
 	"critical n9 has not joined":             func(s *status) { s.NodeId, s.Members = "n9", nil },
 	"critical there is no leader":            func(s *status) { s.Healthy = false },
@@ -141,6 +142,7 @@ func TestLostQuorumSuggestsPromotion(t *testing.T) {
 	for _, reachable := range []bool{true, false} {
 		s := healthyStatus()
 		s.Healthy, s.Members[1].Reachable, s.Members[2].Reachable = false, false, false
+		s.SemanticsVersion = 0 // as after a restart
 		addLearner(s, v1.MemberKind_MEMBER_KIND_STANDBY, reachable)
 		if got := Examine(factsOf(s, nil)).Findings[0]; strings.Contains(got.Remedy, "standby promote") != reachable {
 			t.Errorf("standby reachable: %v; got %+v", reachable, got)

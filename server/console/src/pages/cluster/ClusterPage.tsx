@@ -27,7 +27,9 @@ function Status({ status, current }: { status: GetStatusResponse; current: boole
   const voters = status.members.filter((member) => member.role !== MemberRole.LEARNER);
   const reachable = voters.filter((member) => member.reachable).length;
   const quorum = Math.floor(voters.length / 2) + 1;
-  const count = (value: bigint, known = true) => (known && !status.redacted ? formatCount(value) : NONE);
+  const count = (value: bigint, isKnown: boolean) => (isKnown && !status.redacted ? formatCount(value) : NONE);
+  // Without a leader, a node that has restarted has not rebuilt its state.
+  const known = status.healthy;
   return (
     <>
       <Figures
@@ -36,9 +38,9 @@ function Status({ status, current }: { status: GetStatusResponse; current: boole
           { label: "Voters reachable", value: current ? `${reachable} of ${voters.length}` : NONE },
           { label: "Failures tolerated", value: current ? String(Math.max(0, reachable - quorum)) : NONE },
           { label: "Raft term", value: formatCount(status.term) },
-          { label: "Sessions", value: count(status.sessions) },
-          { label: "Grants", value: count(status.grants) },
-          { label: "Waiting", value: count(status.waiting) },
+          { label: "Sessions", value: count(status.sessions, known) },
+          { label: "Grants", value: count(status.grants, known) },
+          { label: "Waiting", value: count(status.waiting, known) },
         ]}
       />
       <Panel title="Members">
@@ -74,7 +76,7 @@ function Status({ status, current }: { status: GetStatusResponse; current: boole
             { title: "Client URL", cell: (member) => member.clientUrl || NONE },
             { title: "Peer address", cell: (member) => member.peerAddress || NONE },
             { title: "Applied index", right: true, cell: (member) => count(member.appliedIndex, member.reachable) },
-            { title: "Lag (entries)", right: true, cell: (member) => count(member.lag, member.reachable) },
+            { title: "Lag (entries)", right: true, cell: (member) => count(member.lag, known && member.reachable) },
           ]}
         />
         {status.redacted && <Footnote>Counts and member details require the monitor action.</Footnote>}
@@ -87,7 +89,7 @@ function Status({ status, current }: { status: GetStatusResponse; current: boole
             "Cluster ID": <span className="mono">{status.cluster?.clusterId}</span>,
             Epoch: String(status.cluster?.epoch ?? NONE),
             Version: status.serverVersion,
-            "Semantics version": status.semanticsVersion,
+            "Semantics version": known ? status.semanticsVersion : NONE,
             Uptime: status.uptime && formatDuration(status.uptime),
             "State hash": status.stateHash && <span className="mono">{status.stateHash}</span>,
           }}
