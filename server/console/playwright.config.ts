@@ -11,7 +11,8 @@ export default defineConfig({
   timeout: 180_000,
   expect: { timeout: 30_000 },
   projects: [
-    { name: "unit", testDir: "src" },
+    // A run empties its output directory, which would delete the cluster of browser tests that are running.
+    { name: "unit", testDir: "src", outputDir: "../../.cache/console-unit" },
     { name: "e2e", testDir: "e2e", use: { screenshot: "only-on-failure" } },
   ],
 });
