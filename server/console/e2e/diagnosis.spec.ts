@@ -47,6 +47,8 @@ test("percentiles and legends describe the whole period", async ({ page, cluster
 test("a hold across an outage has its real start and end, also at a chosen time", async ({ page, cluster, signIn }) => {
   const { sessionId, acquire } = await openClient(cluster, "outage", "survivor");
   const { grant } = await acquire("job");
+  await (await openClient(cluster, "outage", "holder")).acquire("other");
+  await (await openClient(cluster, "outage", "waiter")).acquire("other");
   const interval = async () =>
     (await cluster.call("HistoryService/GetHistory", { namespace: "outage", name: "job" })).intervals[0];
   const { startTime } = await interval();
@@ -67,6 +69,20 @@ test("a hold across an outage has its real start and end, also at a chosen time"
   await expect(timeline).toContainText(
     `Held ${formatDuration(Date.parse(endTime) - Date.parse(startTime)).slice(0, 2)}`,
   );
+
+  // The wait began just after the hold, so it includes the outage too.
+  await open(page, "?ns=outage");
+  const seconds = async (column: string) => {
+    const text = await panel(page, "Blocking now").locator(`[data-label="${column}"]`).innerText();
+    const [, minutes = 0, rest = 0] = /(?:(\d+)m )?([\d.]+)s\b/.exec(text) ?? [];
+    return 60 * Number(minutes) + Number(rest);
+  };
+  await expect(async () => {
+    const held = await seconds("Held for");
+    expect(held).toBeGreaterThan(5);
+    expect(await seconds("Blocks")).toBeGreaterThan(held - 3);
+  }).toPass({ timeout: 30_000 });
+  await expect(page.getByRole("main")).toContainText("Durations leave out outages");
 });
 
 // TestDeadlockReportOutlivesItsSessions checks that the report has the names after the sessions are forgotten.
@@ -79,6 +95,18 @@ test("a deadlock report names its clients without their sessions", async ({ page
   await expect(panel(page, "Cycle")).toContainText("transfer 1token:worker");
   await expect(panel(page, "Cycle")).toContainText("transfer 2token:worker");
   await page.unrouteAll({ behavior: "wait" });
+});
+
+test("the steps of an inversion within one class name their locks", async ({ page, cluster, signIn }) => {
+  for (const [first, second] of ["12", "21"]) {
+    const { sessionId, acquire } = await openClient(cluster, "inversion", "transfer");
+    await acquire(`accounts/${first}`);
+    await acquire(`accounts/${second}`);
+    await cluster.call("SessionService/CloseSession", { sessionId }, "worker");
+  }
+  await signIn("viewer", "deadlocks?ns=inversion");
+  await expect(panel(page, "Lock order")).toContainText("such as accounts/1accounts/*such as accounts/2");
+  await expect(panel(page, "Lock order")).toContainText("such as accounts/2accounts/*such as accounts/1");
 });
 
 test("a job is found by its command and by its metadata", async ({ page, cluster, signIn }) => {
@@ -106,11 +134,11 @@ test("a job is found by its command and by its metadata", async ({ page, cluster
 
 test("a search ignores case, shows what matched, and can be repeated", async ({ page, cluster, signIn }) => {
   const { sessionId, acquire } = await openClient(cluster, "names", "collector");
-  const { grant } = await acquire(`${"customers-".repeat(20)}Émile`);
+  const { grant } = await acquire(`${"customers-".repeat(20)}E\u0301mile`);
   await signIn("viewer", "?ns=names");
   await search(page, "émile");
   const names = panel(page, "Names that contain “émile”");
-  await expect(names.locator("mark")).toHaveText("Émile");
+  await expect(names.locator("mark")).toHaveText("E\u0301mile");
   await expect(names.locator("mark")).toBeInViewport({ ratio: 0.9 });
   await expectAccessible(page);
 

@@ -177,7 +177,8 @@ export function StatsCharts({ stats }: { stats: GetStatsResponse }) {
 export function StatsCoverage({ stats }: { stats: GetStatsResponse }) {
   return (
     <div className="secondary">
-      Statistics since {formatTime(stats.startTime)} from node {stats.nodeId}. Percentiles are approximate.
+      Statistics since {formatTime(stats.startTime)} from node {stats.nodeId}. Durations leave out outages. Percentiles
+      are approximate.
       {stats.truncated && " This node has no data for the earlier part of the period; another node may."}
       {stats.restricted && " Locks that you may not read are left out."}
       {stats.arrivalTime

@@ -1,7 +1,7 @@
+import type { Duration } from "@bufbuild/protobuf/wkt";
 import type { Wait } from "@gen/browse_pb";
 import type { Waiter, WaitStep } from "@gen/lock_pb";
 import { BlockerKind, type Freeze } from "@gen/types_pb";
-import { millis } from "./format";
 
 /** Identifies an owner, which is a node of the wait-for graph (HF-2.4). */
 export const ownerKey = (who?: { sessionId: bigint; owner: string }) => `${who?.sessionId}/${who?.owner}`;
@@ -39,7 +39,7 @@ export interface RootBlocker {
   blocked: Set<Waiter>;
   /** The number of those requests, including the ones that a sample leaves out. */
   blockedTotal: number;
-  longestWaitMs: number;
+  longestWait?: Duration;
 }
 
 /**
@@ -82,7 +82,7 @@ export function findRootBlockers(waits: Wait[], freezes: Freeze[]): RootBlocker[
           step,
           blocked: new Set(),
           blockedTotal: 0,
-          longestWaitMs: millis(start.waiter.age),
+          longestWait: start.waiter.age,
         };
         if (!root.blocked.has(start.waiter)) root.blockedTotal += start.groupSize;
         root.blocked.add(start.waiter);

@@ -9,6 +9,16 @@ import { useNamespace } from "@/lib/location";
 const describeViolation = ({ rejected, heldRank, requestedRank }: LockDependency) =>
   `Rank ${requestedRank} after ${heldRank}, ${rejected ? "rejected" : "allowed"}`;
 
+/** The steps of an inversion within one class differ only in their locks. */
+function LockClass({ name, first }: { name: string; first?: string }) {
+  return (
+    <>
+      <Clipped text={name} />
+      {first && first !== name && <Clipped text={`such as ${first}`} secondary />}
+    </>
+  );
+}
+
 /** Lists the steps of each inversion (HF-29.3), followed by the rank violations (HF-29.2). */
 export function Inversions() {
   const read = useRead(StatsService.method.listInversions, { namespace: useNamespace() }, Refresh.medium);
@@ -26,8 +36,11 @@ export function Inversions() {
               empty={<Empty title="No inversions">This node has seen no inconsistent order.</Empty>}
               columns={[
                 { title: "Finding", cell: ({ finding }) => <Tag>{finding}</Tag> },
-                { title: "Held", cell: ({ step }) => <Clipped text={step.heldClass} /> },
-                { title: "Then requested", cell: ({ step }) => <Clipped text={step.requestedClass} /> },
+                { title: "Held", cell: ({ step }) => <LockClass name={step.heldClass} first={step.held?.name} /> },
+                {
+                  title: "Then requested",
+                  cell: ({ step }) => <LockClass name={step.requestedClass} first={step.requested?.name} />,
+                },
                 {
                   title: "First client",
                   cell: ({ step }) => <Clipped text={step.sessionMetadata || step.principal} />,

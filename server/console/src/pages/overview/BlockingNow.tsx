@@ -4,13 +4,13 @@ import { useElementSize, useViewportSize } from "@mantine/hooks";
 import { type ReactNode, useState } from "react";
 import { Link } from "react-router";
 import { useFreezes, useNamespaces, useRead } from "@/api/queries";
-import { Since } from "@/components/Age";
+import { Elapsed, Since } from "@/components/Age";
 import { Advice, BlockerClaims, BlockerWho, Clipped, clientName } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Footnote, Panel, Tag } from "@/components/layout";
 import { RevokeBlockerButton } from "@/components/Revoke";
 import { Empty, Loaded } from "@/components/states";
-import { formatCount, formatDuration, plural } from "@/lib/format";
+import { formatCount, millis, plural } from "@/lib/format";
 import { useLinks, useNamespace } from "@/lib/location";
 import { findRootBlockers, type RootBlocker } from "@/lib/waits";
 
@@ -24,10 +24,10 @@ const columns: Column<RootBlocker>[] = [
   { title: "Held for", cell: ({ step }) => <Since age={step.age} /> },
   {
     title: "Blocks",
-    cell: ({ blocked, blockedTotal, longestWaitMs }) => (
+    cell: ({ blocked, blockedTotal, longestWait }) => (
       <>
-        <Tag tone={longestWaitMs >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blockedTotal, "request")}</Tag> for up
-        to {formatDuration(longestWaitMs)}
+        <Tag tone={millis(longestWait) >= LONG_WAIT_MS ? "warning" : "neutral"}>{plural(blockedTotal, "request")}</Tag>{" "}
+        for up to <Elapsed age={longestWait} />
         <Box maw={200}>
           <Clipped text={[...blocked].map(clientName).join("; ")} secondary />
         </Box>
