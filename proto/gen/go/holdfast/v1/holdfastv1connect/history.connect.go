@@ -47,7 +47,7 @@ type HistoryServiceClient interface {
 	// action on the name, and fails with INVALID_ARGUMENT if history is disabled on the node.
 	GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error)
 	// ListOutages returns the periods in which cluster time stood still, with which an age can be turned
-	// into a date (HF-20.7). It fails with INVALID_ARGUMENT if history is disabled on the node.
+	// into a date (HF-20.8). It fails with INVALID_ARGUMENT if history is disabled on the node.
 	ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error)
 }
 
@@ -107,7 +107,7 @@ type HistoryServiceHandler interface {
 	// action on the name, and fails with INVALID_ARGUMENT if history is disabled on the node.
 	GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error)
 	// ListOutages returns the periods in which cluster time stood still, with which an age can be turned
-	// into a date (HF-20.7). It fails with INVALID_ARGUMENT if history is disabled on the node.
+	// into a date (HF-20.8). It fails with INVALID_ARGUMENT if history is disabled on the node.
 	ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error)
 }
 
