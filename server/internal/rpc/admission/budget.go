@@ -59,6 +59,8 @@ type Budget struct {
 	// closeIdle closes one idle connection and reports whether it found one. It is nil, or set by
 	// NewConnectionLimit before the first request.
 	closeIdle func() bool
+	// maxConnections is set together with closeIdle.
+	maxConnections func() int64
 
 	onePercent int64        // of the memory limit, in bytes
 	reserved   atomic.Int64 // bytes for connections, long-lived calls and large headers
@@ -67,6 +69,7 @@ type Budget struct {
 	connections connectionCounters
 
 	longLived, batches usage
+	pinned             usage        // connections with a long-lived call, which are never idle
 	authenticating     atomic.Int64 // bytes
 
 	mu            sync.Mutex // never held while calling closeIdle or interrupt

@@ -48,6 +48,10 @@ type conn struct {
 	tlsState *tls.ConnectionState
 	delayed  atomic.Int32 // requests in Delay
 
+	pinMu    sync.Mutex
+	pins     int    // long-lived calls
+	pinnedBy Tenant // of the first of them
+
 	// Used only by Read, which net/http never calls concurrently.
 	prefaceBytes int // length of the matched part of http2Preface; -1 after a mismatch
 	frames       *frameScanner

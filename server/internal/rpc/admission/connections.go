@@ -73,7 +73,7 @@ type ConnectionLimit struct {
 // port names the port in log messages. A budget can have only one ConnectionLimit.
 func NewConnectionLimit(port string, maxConns func() int64, budget *Budget, logger *slog.Logger) *ConnectionLimit {
 	l := &ConnectionLimit{port: port, maxConns: maxConns, budget: budget, logger: logger, idleSince: map[net.Conn]time.Time{}}
-	budget.closeIdle = l.closeIdle
+	budget.closeIdle, budget.maxConnections = l.closeIdle, maxConns
 	return l
 }
 

@@ -11,10 +11,14 @@ import (
 // free. One tenant can therefore take 80%, the next one 80% of the rest, and so on (HF-16.8).
 const maxUsedPerFree = 4
 
+// maxPinnedPercent is the share of the connection limit that streams and blocking calls can keep busy. The rest
+// serves short calls, such as renewals and those of operators.
+const maxPinnedPercent = 95
+
 // Tenant identifies on whose behalf a call runs. An empty field is unknown and is not limited.
 type Tenant struct{ Principal, Namespace string }
 
-// usage counts the bytes that each principal and each namespace holds. It has no zero entries.
+// usage counts the bytes, or the connections, that each principal and each namespace holds. It has no zero entries.
 type usage struct {
 	mu    sync.Mutex
 	total int64
@@ -48,6 +52,12 @@ func (u *usage) add(tenant Tenant, delta int64) (own, total int64) {
 func (b *Budget) Reserve(ctx context.Context, tenant Tenant) (release func(), rejection *v1.Error) {
 	e := exchangeFrom(ctx)
 	if e != nil {
+		if !e.conn.pin(tenant) {
+			if e.request.ProtoMajor == 1 {
+				e.Header().Set("Connection", "close") // Retries would keep it from becoming idle.
+			}
+			return nil, b.overloaded("the remaining connections are kept for short calls, and for other principals and namespaces")
+		}
 		e.longLived = true
 	}
 	b.reserved.Add(CallBytes)
@@ -55,6 +65,7 @@ func (b *Budget) Reserve(ctx context.Context, tenant Tenant) (release func(), re
 	release = func() {
 		if e != nil {
 			e.longLived = false
+			e.conn.unpin()
 		}
 		b.reserved.Add(-CallBytes)
 		b.longLived.add(tenant, -CallBytes)
@@ -69,6 +80,32 @@ func (b *Budget) Reserve(ctx context.Context, tenant Tenant) (release func(), re
 	}
 	release()
 	return nil, rejection
+}
+
+// pin counts a long-lived call, and reports whether it may keep the connection busy. The tenant of the first call is
+// charged for the connection until the last one ends.
+func (c *conn) pin(tenant Tenant) bool {
+	c.pinMu.Lock()
+	defer c.pinMu.Unlock()
+	if c.pins == 0 {
+		own, total := c.budget.pinned.add(tenant, +1)
+		if total+own/maxUsedPerFree >= c.budget.maxConnections()*maxPinnedPercent/100 {
+			c.budget.pinned.add(tenant, -1)
+			return false
+		}
+		c.pinnedBy = tenant
+	}
+	c.pins++
+	return true
+}
+
+func (c *conn) unpin() {
+	c.pinMu.Lock()
+	defer c.pinMu.Unlock()
+	c.pins--
+	if c.pins == 0 {
+		c.budget.pinned.add(c.pinnedBy, -1)
+	}
 }
 
 // ReserveBatch sets memory aside for a response of up to responseBytes until it has been encoded,
