@@ -37,6 +37,29 @@ func (t *Table) ExportSettings(namespace string) []byte {
 	return e.Encoder
 }
 
+// ReplaceExportedPolicy returns a result of ExportSettings with other policy entries, and the same freezes.
+func ReplaceExportedPolicy(settings []byte, entries policy.Document) ([]byte, error) {
+	d, e := newDecoder(string(settings)), &encoder{}
+	if d.Uint() != exportFormat {
+		return nil, errMalformedExport
+	}
+	e.Uint(exportFormat)
+	e.Text(d.Text())
+	freezes := decodeList(d, func(d *decoder) FreezeView { return FreezeView{d.Text(), d.Text(), d.Text(), d.Int()} })
+	encodeList(e, freezes, func(e *encoder, f FreezeView) {
+		e.Text(f.Prefix)
+		e.Text(f.Reason)
+		e.Text(f.Principal)
+		e.Int(f.Since)
+	})
+	d.document()
+	if !d.Done() {
+		return nil, errMalformedExport
+	}
+	e.document(entries)
+	return e.Encoder, nil
+}
+
 // CheckImport returns the reason why a SetPlacement with these settings would be refused now, or nil.
 func (t *Table) CheckImport(namespace string, settings []byte) error {
 	_, err := t.planImport(t.globals.version, namespace, settings)

@@ -168,7 +168,8 @@ func confirmForget(ctx context.Context, env *cmdutil.Env, name string, grace tim
 	var consequences []string
 	for _, e := range directory.GetNamespaces() {
 		if e.GetCluster() == name {
-			consequences = append(consequences, "namespace "+e.GetNamespace()+" loses its locks, and returns to the roles, quotas, freezes and minimum holds of its last move")
+			consequences = append(consequences, "namespace "+e.GetNamespace()+" loses its locks, keeps the roles and quotas that the directory last saw in "+name+
+				", and returns to the freezes and minimum holds of its last move")
 		}
 	}
 	if name == directory.GetDirectory() {

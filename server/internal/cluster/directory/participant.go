@@ -7,6 +7,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 )
 
 // This file implements DirectoryService, through which every cluster, including the directory cluster
@@ -63,6 +64,9 @@ func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest)
 		Index: t.Index(), Unconfirmed: n.isUnconfirmed(s.Sharding),
 		GraceMs: t.GraceRemaining(), TokenCounter: t.TokenCounter(), Authenticates: n.Authenticates,
 		Copy: &dirv1.Directory{SurveyedBy: s.dir.GetSurveyedBy(), Version: s.dir.GetVersion(), Clusters: s.dir.GetClusters()},
+	}
+	if current := t.AdmissionState(); req.KnownPolicyRevision != nil && req.GetKnownPolicyRevision() != current.Revision {
+		report.Policy, report.PolicyRevision = policyproto.ToProto(current.Policy.Document()), current.Revision
 	}
 	placements := []locktable.Placement{t.Placement(req.GetNamespace())}
 	if req.GetNamespace() == "" {

@@ -21,6 +21,8 @@ type pollResult struct {
 	err      error
 	failures map[string]error // by namespace
 	tokens   []byte           // the last list that the reporting incarnation accepted
+
+	policyRevision uint64 // the revision of the member's policy that the exports have; 0 if unknown
 }
 
 func (p pollResult) ready() bool {
@@ -83,7 +85,11 @@ func (r *round) run(ctx context.Context, last pollResult) (err error) {
 	if isSettling(record) {
 		return r.recheckLoss(ctx, record)
 	}
-	if r.report, err = r.node.inspectCluster(ctx, r.state, &dirv1.InspectRequest{Name: r.name}); err != nil {
+	req := &dirv1.InspectRequest{Name: r.name}
+	if r.name != r.state.Name {
+		req.KnownPolicyRevision = new(last.policyRevision)
+	}
+	if r.report, err = r.node.inspectCluster(ctx, r.state, req); err != nil {
 		return err
 	}
 	if err := cmp.Or(r.node.checkCurrent(ctx, r.name, r.report), checkID(record, r.report)); err != nil {
@@ -104,7 +110,7 @@ func (r *round) run(ctx context.Context, last pollResult) (err error) {
 	if shareErr != nil && !isRefusal(shareErr) {
 		return shareErr
 	}
-	if err := cmp.Or(r.placeAll(ctx), shareErr); err != nil {
+	if err := cmp.Or(r.placeAll(ctx), r.followPolicy(ctx, last), shareErr); err != nil {
 		return err
 	}
 	for _, namespace := range sortedKeys(r.failures) {

@@ -575,9 +575,11 @@ type InspectRequest struct {
 	//	*InspectRequest_StoredPage
 	Query isInspectRequest_Query `protobuf_oneof:"query"`
 	// Whether to report the stored exports.
-	Survey        bool `protobuf:"varint,8,opt,name=survey,proto3" json:"survey,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Survey bool `protobuf:"varint,8,opt,name=survey,proto3" json:"survey,omitempty"`
+	// If set, the policy is reported unless it has this revision.
+	KnownPolicyRevision *uint64 `protobuf:"varint,9,opt,name=known_policy_revision,json=knownPolicyRevision,proto3,oneof" json:"known_policy_revision,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *InspectRequest) Reset() {
@@ -679,6 +681,13 @@ func (x *InspectRequest) GetSurvey() bool {
 		return x.Survey
 	}
 	return false
+}
+
+func (x *InspectRequest) GetKnownPolicyRevision() uint64 {
+	if x != nil && x.KnownPolicyRevision != nil {
+		return *x.KnownPolicyRevision
+	}
+	return 0
 }
 
 type isInspectRequest_Query interface {
@@ -844,9 +853,13 @@ type InspectResponse struct {
 	// The log index.
 	Index uint64 `protobuf:"varint,13,opt,name=index,proto3" json:"index,omitempty"`
 	// The member has been down, and has not had a response to CheckMembership since.
-	Unconfirmed   bool `protobuf:"varint,14,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unconfirmed bool `protobuf:"varint,14,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
+	// The policy, if it was requested and has changed.
+	Policy *v1.Policy `protobuf:"bytes,15,opt,name=policy,proto3" json:"policy,omitempty"`
+	// The revision of that policy.
+	PolicyRevision uint64 `protobuf:"varint,16,opt,name=policy_revision,json=policyRevision,proto3" json:"policy_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
@@ -975,6 +988,20 @@ func (x *InspectResponse) GetUnconfirmed() bool {
 		return x.Unconfirmed
 	}
 	return false
+}
+
+func (x *InspectResponse) GetPolicy() *v1.Policy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+func (x *InspectResponse) GetPolicyRevision() uint64 {
+	if x != nil {
+		return x.PolicyRevision
+	}
+	return 0
 }
 
 // Placement is a cluster's own record of a namespace.
@@ -2032,7 +2059,7 @@ var File_holdfast_directory_v1_directory_proto protoreflect.FileDescriptor
 
 const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\n" +
-	"%holdfast/directory/v1/directory.proto\x12\x15holdfast.directory.v1\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bholdfast/v1/namespace.proto\"^\n" +
+	"%holdfast/directory/v1/directory.proto\x12\x15holdfast.directory.v1\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16holdfast/v1/auth.proto\x1a\x1bholdfast/v1/namespace.proto\"^\n" +
 	"\x0eForwardRequest\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.google.protobuf.AnyR\arequest\"C\n" +
@@ -2057,7 +2084,7 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12#\n" +
 	"\rtoken_counter\x18\x03 \x01(\x04R\ftokenCounter\x12\x1f\n" +
 	"\vundone_move\x18\x04 \x01(\tR\n" +
-	"undoneMove\"\xed\x02\n" +
+	"undoneMove\"\xc0\x03\n" +
 	"\x0eInspectRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12:\n" +
 	"\x06pinned\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\x06pinned\x12\x1c\n" +
@@ -2067,13 +2094,15 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x10tombstones_after\x18\x06 \x01(\x03H\x00R\x0ftombstonesAfter\x12!\n" +
 	"\vstored_page\x18\a \x01(\rH\x00R\n" +
 	"storedPage\x12\x16\n" +
-	"\x06survey\x18\b \x01(\bR\x06surveyB\a\n" +
-	"\x05query\"#\n" +
+	"\x06survey\x18\b \x01(\bR\x06survey\x127\n" +
+	"\x15known_policy_revision\x18\t \x01(\x04H\x01R\x13knownPolicyRevision\x88\x01\x01B\a\n" +
+	"\x05queryB\x18\n" +
+	"\x16_known_policy_revision\"#\n" +
 	"\tDeparture\x12\x16\n" +
 	"\x06revoke\x18\x01 \x01(\bR\x06revoke\"H\n" +
 	"\aArrival\x12\x1a\n" +
 	"\bsettings\x18\x01 \x01(\fR\bsettings\x12!\n" +
-	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\"\xee\x04\n" +
+	"\fmemory_bytes\x18\x02 \x01(\x03R\vmemoryBytes\"\xc4\x05\n" +
 	"\x0fInspectResponse\x12<\n" +
 	"\acluster\x18\x01 \x01(\v2\".holdfast.directory.v1.IncarnationR\acluster\x12@\n" +
 	"\tdirectory\x18\x02 \x01(\v2\".holdfast.directory.v1.IncarnationR\tdirectory\x12\x1e\n" +
@@ -2093,7 +2122,9 @@ const file_holdfast_directory_v1_directory_proto_rawDesc = "" +
 	"\x0elast_tombstone\x18\v \x01(\x03R\rlastTombstone\x120\n" +
 	"\x14longest_tombstone_ms\x18\f \x01(\x03R\x12longestTombstoneMs\x12\x14\n" +
 	"\x05index\x18\r \x01(\x04R\x05index\x12 \n" +
-	"\vunconfirmed\x18\x0e \x01(\bR\vunconfirmed\"\x80\x02\n" +
+	"\vunconfirmed\x18\x0e \x01(\bR\vunconfirmed\x12+\n" +
+	"\x06policy\x18\x0f \x01(\v2\x13.holdfast.v1.PolicyR\x06policy\x12'\n" +
+	"\x0fpolicy_revision\x18\x10 \x01(\x04R\x0epolicyRevision\"\x80\x02\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1e\n" +
 	"\n" +
@@ -2253,9 +2284,10 @@ var file_holdfast_directory_v1_directory_proto_goTypes = []any{
 	nil,                             // 26: holdfast.directory.v1.Directory.ClustersEntry
 	nil,                             // 27: holdfast.directory.v1.Directory.EntriesEntry
 	(*anypb.Any)(nil),               // 28: google.protobuf.Any
-	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 30: google.protobuf.Duration
-	(*v1.NamespaceMove)(nil),        // 31: holdfast.v1.NamespaceMove
+	(*v1.Policy)(nil),               // 29: holdfast.v1.Policy
+	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 31: google.protobuf.Duration
+	(*v1.NamespaceMove)(nil),        // 32: holdfast.v1.NamespaceMove
 }
 var file_holdfast_directory_v1_directory_proto_depIdxs = []int32{
 	28, // 0: holdfast.directory.v1.ForwardRequest.request:type_name -> google.protobuf.Any
@@ -2273,46 +2305,47 @@ var file_holdfast_directory_v1_directory_proto_depIdxs = []int32{
 	13, // 12: holdfast.directory.v1.InspectResponse.placements:type_name -> holdfast.directory.v1.Placement
 	11, // 13: holdfast.directory.v1.InspectResponse.arrival:type_name -> holdfast.directory.v1.Arrival
 	22, // 14: holdfast.directory.v1.InspectResponse.copy:type_name -> holdfast.directory.v1.Directory
-	0,  // 15: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
-	14, // 16: holdfast.directory.v1.Placement.export:type_name -> holdfast.directory.v1.Export
-	29, // 17: holdfast.directory.v1.Export.time:type_name -> google.protobuf.Timestamp
-	14, // 18: holdfast.directory.v1.StoredExports.complete:type_name -> holdfast.directory.v1.Export
-	14, // 19: holdfast.directory.v1.StoredExports.partial:type_name -> holdfast.directory.v1.Export
-	4,  // 20: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
-	4,  // 21: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
-	17, // 22: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
-	18, // 23: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
-	20, // 24: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
-	22, // 25: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
-	19, // 26: holdfast.directory.v1.ApplyRequest.store:type_name -> holdfast.directory.v1.ExportPage
-	13, // 27: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
-	14, // 28: holdfast.directory.v1.ExportPage.export:type_name -> holdfast.directory.v1.Export
-	4,  // 29: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
-	26, // 30: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
-	27, // 31: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
-	4,  // 32: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
-	24, // 33: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
-	30, // 34: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
-	31, // 35: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
-	1,  // 36: holdfast.directory.v1.Entry.abort_cause:type_name -> holdfast.directory.v1.AbortCause
-	29, // 37: holdfast.directory.v1.Entry.expiry:type_name -> google.protobuf.Timestamp
-	23, // 38: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
-	25, // 39: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
-	5,  // 40: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
-	7,  // 41: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
-	9,  // 42: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
-	16, // 43: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
-	2,  // 44: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
-	6,  // 45: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
-	8,  // 46: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
-	12, // 47: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
-	21, // 48: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
-	3,  // 49: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
-	45, // [45:50] is the sub-list for method output_type
-	40, // [40:45] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	29, // 15: holdfast.directory.v1.InspectResponse.policy:type_name -> holdfast.v1.Policy
+	0,  // 16: holdfast.directory.v1.Placement.state:type_name -> holdfast.directory.v1.State
+	14, // 17: holdfast.directory.v1.Placement.export:type_name -> holdfast.directory.v1.Export
+	30, // 18: holdfast.directory.v1.Export.time:type_name -> google.protobuf.Timestamp
+	14, // 19: holdfast.directory.v1.StoredExports.complete:type_name -> holdfast.directory.v1.Export
+	14, // 20: holdfast.directory.v1.StoredExports.partial:type_name -> holdfast.directory.v1.Export
+	4,  // 21: holdfast.directory.v1.ApplyRequest.cluster:type_name -> holdfast.directory.v1.Incarnation
+	4,  // 22: holdfast.directory.v1.ApplyRequest.directory:type_name -> holdfast.directory.v1.Incarnation
+	17, // 23: holdfast.directory.v1.ApplyRequest.attach:type_name -> holdfast.directory.v1.Attach
+	18, // 24: holdfast.directory.v1.ApplyRequest.place:type_name -> holdfast.directory.v1.Place
+	20, // 25: holdfast.directory.v1.ApplyRequest.reconcile:type_name -> holdfast.directory.v1.Reconcile
+	22, // 26: holdfast.directory.v1.ApplyRequest.copy:type_name -> holdfast.directory.v1.Directory
+	19, // 27: holdfast.directory.v1.ApplyRequest.store:type_name -> holdfast.directory.v1.ExportPage
+	13, // 28: holdfast.directory.v1.Place.placement:type_name -> holdfast.directory.v1.Placement
+	14, // 29: holdfast.directory.v1.ExportPage.export:type_name -> holdfast.directory.v1.Export
+	4,  // 30: holdfast.directory.v1.Directory.surveyed_by:type_name -> holdfast.directory.v1.Incarnation
+	26, // 31: holdfast.directory.v1.Directory.clusters:type_name -> holdfast.directory.v1.Directory.ClustersEntry
+	27, // 32: holdfast.directory.v1.Directory.entries:type_name -> holdfast.directory.v1.Directory.EntriesEntry
+	4,  // 33: holdfast.directory.v1.Cluster.pinned:type_name -> holdfast.directory.v1.Incarnation
+	24, // 34: holdfast.directory.v1.Cluster.loss:type_name -> holdfast.directory.v1.Loss
+	31, // 35: holdfast.directory.v1.Loss.grace:type_name -> google.protobuf.Duration
+	32, // 36: holdfast.directory.v1.Entry.move:type_name -> holdfast.v1.NamespaceMove
+	1,  // 37: holdfast.directory.v1.Entry.abort_cause:type_name -> holdfast.directory.v1.AbortCause
+	30, // 38: holdfast.directory.v1.Entry.expiry:type_name -> google.protobuf.Timestamp
+	23, // 39: holdfast.directory.v1.Directory.ClustersEntry.value:type_name -> holdfast.directory.v1.Cluster
+	25, // 40: holdfast.directory.v1.Directory.EntriesEntry.value:type_name -> holdfast.directory.v1.Entry
+	5,  // 41: holdfast.directory.v1.DirectoryService.Identify:input_type -> holdfast.directory.v1.IdentifyRequest
+	7,  // 42: holdfast.directory.v1.DirectoryService.CheckMembership:input_type -> holdfast.directory.v1.CheckMembershipRequest
+	9,  // 43: holdfast.directory.v1.DirectoryService.Inspect:input_type -> holdfast.directory.v1.InspectRequest
+	16, // 44: holdfast.directory.v1.DirectoryService.Apply:input_type -> holdfast.directory.v1.ApplyRequest
+	2,  // 45: holdfast.directory.v1.LeaderService.Forward:input_type -> holdfast.directory.v1.ForwardRequest
+	6,  // 46: holdfast.directory.v1.DirectoryService.Identify:output_type -> holdfast.directory.v1.IdentifyResponse
+	8,  // 47: holdfast.directory.v1.DirectoryService.CheckMembership:output_type -> holdfast.directory.v1.CheckMembershipResponse
+	12, // 48: holdfast.directory.v1.DirectoryService.Inspect:output_type -> holdfast.directory.v1.InspectResponse
+	21, // 49: holdfast.directory.v1.DirectoryService.Apply:output_type -> holdfast.directory.v1.ApplyResponse
+	3,  // 50: holdfast.directory.v1.LeaderService.Forward:output_type -> holdfast.directory.v1.ForwardResponse
+	46, // [46:51] is the sub-list for method output_type
+	41, // [41:46] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_directory_v1_directory_proto_init() }
