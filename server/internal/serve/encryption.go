@@ -12,6 +12,12 @@ func (s *Server) newRotator() *keyrotation.Rotator {
 	return keyrotation.New(keyrotation.Config{
 		Node: s.node, Peers: s.peers, Key: s.config.EncryptionKey, Reencrypt: s.reencrypt, Logger: s.log,
 		Barrier: func(ctx context.Context) error { return s.services.Barrier(ctx) }, // the services are created later
+		RotateAudit: func(ctx context.Context) error {
+			if log := s.audit.Load(); log != nil {
+				return log.RotateKeys(ctx)
+			}
+			return nil
+		},
 		OnRotated: func() {
 			if s.backups != nil {
 				s.backups.KeysRotated()
@@ -29,7 +35,7 @@ func (s *Server) reencrypt(ctx context.Context, primary encryption.KeyID) error 
 		}
 	}
 	if log := s.audit.Load(); log != nil {
-		return log.RotateKeys(ctx)
+		return log.FinishRotation(ctx)
 	}
 	return nil
 }

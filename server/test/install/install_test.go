@@ -96,7 +96,8 @@ func TestInstallFromGit(t *testing.T) {
 	t.Run("server", func(t *testing.T) {
 		shell(t, bin, "./holdfast lock job -- echo locked", "locked")
 		shell(t, bin, "./holdfast version", shell(t, os.Getenv("CLONE"), "git rev-parse --short=12 HEAD", ""))
-		shell(t, bin, "./holdfast dev --temporary --client-port 0 --until-stdin-ends < /dev/null", "This build has no web console")
+		const printBanner = `mkfifo in; ./holdfast dev --temporary --client-port 0 --until-stdin-ends < in | sed /Ctrl-C/q 3> in`
+		shell(t, bin, printBanner, "This build has no web console")
 		resp, err := http.Get(url + "/ui/")
 		check(t, err)
 		defer resp.Body.Close()

@@ -43,6 +43,8 @@ type Config struct {
 	Barrier func(context.Context) error
 	// Reencrypt rewrites the data outside Raft that is not encrypted with the primary data key.
 	Reencrypt func(ctx context.Context, primary encryption.KeyID) error
+	// RotateAudit rotates the keys of the audit log, which the node needs for a restart just like its own.
+	RotateAudit func(context.Context) error
 	// OnRotated is called after this node has rotated its keys. It must not block.
 	OnRotated func()
 	Logger    *slog.Logger
@@ -163,7 +165,7 @@ func (r *Rotator) rotate(ctx context.Context) error {
 	case r.rotated <- struct{}{}:
 	default:
 	}
-	return nil
+	return r.config.RotateAudit(ctx)
 }
 
 // Run retires old data keys after each rotation, including one that a restart interrupted, until ctx is done.

@@ -156,9 +156,14 @@ func (l *Log) resumeKeys(ctx context.Context) error {
 	if isNew || l.keys.stored {
 		l.keys.activate()
 	}
-	// The node has rotated its keys while the log was disabled, or has crashed in between.
-	if l.keys.stored && l.keys.ring.Status().WrappingKey != l.config.Encryption.WrappingKey() {
-		return l.RotateKeys(ctx)
+	return l.FinishRotation(ctx)
+}
+
+// FinishRotation calls RotateKeys if the node has changed its wrapping key without the log, because the log was
+// disabled, or a crash or failure came in between.
+func (l *Log) FinishRotation(ctx context.Context) error {
+	if l.keys.ring == nil || l.keys.ring.Status().WrappingKey == l.config.Encryption.WrappingKey() {
+		return nil
 	}
-	return nil
+	return l.RotateKeys(ctx)
 }
