@@ -156,4 +156,7 @@ test("a node that restarts without a quorum is not shown as healthy", async ({ p
   const { stamp } = await cluster.call("BrowseService/ListWaits", { stale: true });
   await navigate(page, "Overview");
   await expect(panel(page, "Blocking now")).toContainText(stamp.index ? "Nothing is blocked" : "without a quorum");
+  await expect(main).toContainText("Held now–Waiting now–");
+  await navigate(page, "Sessions");
+  await expect(main).toContainText(stamp.index ? "No sessions" : "Unavailable without a quorum");
 });

@@ -7,7 +7,7 @@ import {
   StatsService,
 } from "@gen/stats_pb";
 import { Center, SegmentedControl, SimpleGrid } from "@mantine/core";
-import { Refresh, useRead } from "@/api/queries";
+import { Refresh, useRead, useStatus } from "@/api/queries";
 import { formatCompact, formatCount, formatDuration, formatTime, millis, NONE } from "@/lib/format";
 import { useNamespace, useParam } from "@/lib/location";
 import { Chart, type ChartSpec } from "./Chart";
@@ -54,11 +54,17 @@ export function StatsFigures({ stats: { total } }: { stats: GetStatsResponse }) 
   const contention = activity?.requests
     ? `${Math.round((100 * Number(activity.contended)) / Number(activity.requests))}%`
     : NONE;
+  // A node reports statistics even without a quorum, when it cannot know what is held now.
+  const now = useStatus().data?.healthy ? total : undefined;
   return (
     <Figures
       items={[
-        { label: "Held now", value: formatCount(total?.holders ?? 0) },
-        { label: "Waiting now", value: formatCount(total?.waiters ?? 0), tone: Boolean(total?.waiters) && "warning" },
+        { label: "Held now", value: now ? formatCount(now.holders) : NONE },
+        {
+          label: "Waiting now",
+          value: now ? formatCount(now.waiters) : NONE,
+          tone: Boolean(now?.waiters) && "warning",
+        },
         { label: "Acquisitions", value: count("acquisitions") },
         { label: "Contended", value: contention },
         { label: "Timeouts", value: count("timeouts") },
