@@ -5,7 +5,7 @@ import "github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 // Auth configures the authentication of clients.
 type Auth struct {
 	Enabled        *bool          `key:"enabled" help:"require clients to authenticate (default: true if TLS is configured)"`
-	AdminTokenFile string         `key:"admin_token_file" flag:"admin-token-file" help:"file with the token of system:admin, reloaded when it changes"`
+	AdminTokenFile string         `key:"admin_token_file" flag:"admin-token-file" protects:"true" help:"file with the token of system:admin, reloaded when it changes"`
 	AdminToken     string         `key:"admin_token" env:"ADMIN_TOKEN" secret:"true" help:"token of system:admin, instead of a file; at least 32 characters"`
 	Admins         []string       `key:"admins" help:"principals and groups that may do everything, such as cert:ops or group:corp:sre"`
 	OIDC           []OIDCProvider `key:"oidc" help:"trusted OIDC providers"`

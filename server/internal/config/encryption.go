@@ -4,7 +4,7 @@ import "github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 
 // Encryption configures encryption at rest (HF-18.1).
 type Encryption struct {
-	Key string `key:"key" help:"key file or awskms://KEY_ARN that protects the Raft log and snapshots; must be set from the node's first start"`
+	Key string `key:"key" protects:"true" help:"key file or awskms://KEY_ARN that protects the Raft log and snapshots; must be set from the node's first start"`
 }
 
 // Source returns the configured key source, without a KMS client.

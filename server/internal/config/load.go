@@ -91,7 +91,11 @@ func load(root reflect.Value, flags *pflag.FlagSet, getenv func(string) string) 
 			{f.env(), f.envValue(getenv)},
 		}
 		if f.hasFlag() && flags.Changed(f.flag()) {
-			sources = append(sources, source{"--" + f.flag(), flags.Lookup(f.flag()).Value.String()})
+			text := flags.Lookup(f.flag()).Value.String()
+			if text == "" && f.protects() {
+				return Errorf("check the shell variable, or omit the setting to run without it", "--%s: is empty", f.flag())
+			}
+			sources = append(sources, source{"--" + f.flag(), text})
 		}
 		for _, s := range sources {
 			if !f.secret() && parse.ContainsSecret(fmt.Sprint(s.value)) { // errors and logs quote paths and names

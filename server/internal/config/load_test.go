@@ -188,6 +188,10 @@ func TestSlipsAreRefusedInEverySource(t *testing.T) {
 		{env: "HOLDFAST_CONFIG=$ETC/a"}:           "HOLDFAST_CONFIG: contains a variable",
 		{args: "--dir --bootstrap"}:               "--dir: begins with --",
 		{args: "--backup-url s3:/bucket"}:         "looks like a URL",
+		{args: "--encryption-key="}:               "--encryption-key: is empty",
+		{args: "--tls-dir="}:                      "--tls-dir: is empty",
+		{args: "--admin-token-file="}:             "--admin-token-file: is empty",
+		{args: "--backup-url="}:                   "--backup-url: is empty",
 		{args: "--encryption-key ~/key"}:          "begins with a ~",
 		{args: "--client-advertise n1:7480"}:      "client.advertise: must be an http",
 	} {

@@ -64,6 +64,9 @@ func eachSection[I any](c *Config, check func(I) error) error {
 func (f field) secret() bool { return f.Tag.Get("secret") != "" }
 func (f field) hidden() bool { return f.Tag.Get("hidden") != "" }
 
+// protects reports whether an empty value turns a protection off.
+func (f field) protects() bool { return f.Tag.Get("protects") != "" }
+
 func (f field) isPath() bool {
 	key := f.Tag.Get("key")
 	return key == "dir" || strings.HasSuffix(key, "_dir") || strings.HasSuffix(key, "_file")

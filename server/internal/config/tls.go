@@ -13,7 +13,7 @@ import (
 
 // TLS configures TLS on all ports.
 type TLS struct {
-	Dir      string  `key:"dir" help:"directory with ca.crt, tls.crt and tls.key; enables TLS on all ports"`
+	Dir      string  `key:"dir" protects:"true" help:"directory with ca.crt, tls.crt and tls.key; enables TLS on all ports"`
 	CertFile string  `key:"cert_file" help:"node certificate, followed by any intermediate CAs (default: tls.crt in --tls-dir)"`
 	KeyFile  string  `key:"key_file" help:"private key of the node certificate (default: tls.key in --tls-dir)"`
 	CAFile   string  `key:"ca_file" help:"CA bundle used to verify clients and peers (default: ca.crt in --tls-dir)"`
