@@ -555,7 +555,7 @@ export const HistoryService: GenService<{
   },
   /**
    * ListOutages returns the periods in which cluster time stood still, with which an age can be turned
-   * into a date (HF-20.7). It fails with INVALID_ARGUMENT if history is disabled on the node.
+   * into a date (HF-20.8). It fails with INVALID_ARGUMENT if history is disabled on the node.
    *
    * @generated from rpc holdfast.v1.HistoryService.ListOutages
    */
