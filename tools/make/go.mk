@@ -72,8 +72,8 @@ race-test     = $(TEST_IMPORTS) $(1) | grep -Ev '^[^ ]*$(SEPARATE_PACKAGES)' | a
                 $(TEST_IMPORTS) $(1) | awk '/testing\/synctest/ { print $$1 }' | $(RACE_TEST) -cpu 1 || status=1
 
 # CI checks the product's packages that share state between goroutines. go-race checks all packages.
-CONCURRENT_PACKAGES := ./sdk-go/... $(addprefix ./server/internal/,serve redisproxy rpc $(addprefix rpc/,admission guard ratelimit router) \
-	replication/... $(addprefix journal/,audit history lockorder stats waiters watch) \
+CONCURRENT_PACKAGES := ./sdk-go/... $(addprefix ./server/internal/,serve redisproxy rpc $(addprefix rpc/,admission guard overload ratelimit router waiters) \
+	replication/... $(addprefix journal/,audit history lockorder stats watch) \
 	$(addprefix cluster/,backup directory keyrotation membership standby) \
 	security/auth/authn security/certstore security/encryption telemetry/metrics telemetry/tracing)
 

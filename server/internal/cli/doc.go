@@ -21,7 +21,7 @@
 //
 // A command parses its flags, calls an RPC or a package of the server, and prints the result. Logic
 // that would make sense without a terminal belongs in the package that owns the subject, such as
-// cluster/recovery. Results go to stdout and diagnostics to stderr, so that the output can be piped.
+// replication/recovery. Results go to stdout and diagnostics to stderr, so that the output can be piped.
 // A command returns its error instead of printing it. One that destroys something which the user has
 // not named exactly, or which is hard to get back, first calls Env.Confirm.
 //

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
 // TempSuffix marks an unfinished file or directory.
 const TempSuffix = ".tmp"
+
+// ReplacedPrefix starts the name of a subdirectory with the files of a node that another has replaced.
+const ReplacedPrefix = "replaced-for-"
 
 // WriteFileAtomic durably replaces a file. A crash leaves either the old or the new content.
 func WriteFileAtomic(dir, name string, content []byte) error {

@@ -1,6 +1,6 @@
 // Package journal defines how applied log entries reach the rest of a node. Every node passes each
 // entry, in log order, to one list of consumers. Its subpackages hold the consumers that keep a record
-// of the log or wake clients: audit, history, stats, lockorder, waiters and watch.
+// of the log or wake clients: audit, history, stats, lockorder and watch.
 //
 // # Adding a consumer
 //
@@ -9,7 +9,6 @@
 //  2. Add it to the list in serve/consumers.go. The list is in call order, and the proposer's place in
 //     it is where responses are released. Add the consumer at the end, unless it must see an entry
 //     before any client does. If it owns files or connections, open and close it in that file too.
-//  3. Give the package a layer in server/test/arch.
 //
 // Every node runs every consumer, so one that sends entries elsewhere sends each of them once per node.
 //

@@ -19,7 +19,6 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
@@ -28,6 +27,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 )
 
 // severeDelay is far above the queueing delay from which a node refuses all new work.

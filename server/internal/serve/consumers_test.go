@@ -10,10 +10,10 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
-	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )

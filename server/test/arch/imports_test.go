@@ -18,39 +18,32 @@ const (
 	repoPrefix = "github.com/holdfast-dev/holdfast/"
 )
 
-// layers lists the server's packages from the top down. A package may import packages in its own
-// layer or a lower one. A subpackage belongs to the layer of its parent.
-var layers = [][]string{
-	{"test"},
-	{"cmd/holdfast", "cmd/gendocs"},
-	{"internal/cli"},
-	{"internal/dev/devcluster", "holdfasttest", "internal/dev/loadgen", "internal/dev/demo", "internal/redisproxy"},
-	{"internal/cluster/rehearsal", "internal/cluster/promotion", "internal/policy/policyfile"},
-	{"internal/serve"},
-	{"internal/config", "console"},
-	{"internal/cluster/standby", "internal/cluster/keyrotation", "internal/cluster/capacity", "internal/cluster/doctor"},
-	{"internal/cluster/directory", "internal/cluster/membership"},
-	{"internal/rpc"},
-	{"internal/cluster/backup"},
-	{"internal/telemetry/tracing", "internal/replication/term"},
-	{"internal/replication/proposer", "internal/journal/waiters", "internal/journal/watch", "internal/telemetry/metrics"},
-	{"internal/journal/stats", "internal/journal/lockorder"},
-	{"internal/journal/audit", "internal/journal/history"},
-	{"internal/journal/activity"},
-	{"internal/security/auth"},
-	{"internal/cluster/recovery"},
-	{"internal/cluster/autopilot"},
-	{"internal/replication/raftnode"},
-	{"internal/journal"}, // only the package itself, because its subpackages are listed above
-	{"internal/replication/peerport"},
-	{"internal/security/certstore", "internal/security/pki"},
-	{"internal/locktable"},
-	{"internal/policy"},
-	{"internal/lockname"},
-	{"internal/security/encryption"},
-	{"internal/age", "internal/wallclock"},
-	{"internal/fsutil", "internal/input"},
-	{"internal/dev/clockshift", "internal/dev/failpoint", "internal/dev/memnet", "internal/dev/ports"},
+// layers lists the server's directories from the top down, as docs/design/architecture.md does. A package may
+// import packages in its own directory or a lower one.
+var layers = []string{
+	"test",
+	"cmd",
+	"internal/cli",
+	"holdfasttest",
+	"internal/dev",
+	"internal/redisproxy",
+	"internal/serve",
+	"console",
+	"internal/config",
+	"internal/cluster",
+	"internal/rpc",
+	"internal/telemetry",
+	"internal/replication",
+	"internal/journal",
+	"internal/security",
+	"internal/locktable",
+	"internal/policy",
+	"internal/lockname",
+	"internal/input",
+	"internal/age",
+	"internal/wallclock",
+	"internal/fsutil",
+	"internal/failpoint",
 }
 
 // within reports whether pkg is parent or one of its subpackages.
@@ -124,12 +117,8 @@ func importsOf(t *testing.T, file string) []string {
 }
 
 func layer(pkg string) (int, bool) {
-	for i, l := range layers {
-		if slices.ContainsFunc(l, func(parent string) bool { return within(pkg, parent) }) {
-			return i, true
-		}
-	}
-	return 0, false
+	i := slices.IndexFunc(layers, func(dir string) bool { return within(pkg, dir) })
+	return i, i >= 0
 }
 
 func TestPackagesImportDownwardsOnly(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 

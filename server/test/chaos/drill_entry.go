@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
 // fatalEntry matches the last two lines of a node that cannot apply an entry.

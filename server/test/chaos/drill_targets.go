@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // The targets, which do not count the grace period.

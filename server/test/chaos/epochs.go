@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // epoch is the part of a round between two recoveries or forks. Each has its own log and is verified separately.

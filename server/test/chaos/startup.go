@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
 // newRound returns a round that has no processes yet. The caller must call stop.

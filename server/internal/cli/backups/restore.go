@@ -16,12 +16,12 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/rehearsal"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
+	"github.com/holdfast-dev/holdfast/server/internal/serve/rehearsal"
 )
 
 // addLoadFlags adds the flags that select a state in a backup.

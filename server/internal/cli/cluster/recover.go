@@ -13,9 +13,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 func TestRecoveredNodeHasNoAddress(t *testing.T) {

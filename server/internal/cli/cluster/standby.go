@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/recoverycmd"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/promotion"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/config/policyfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/policy/policyfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )

@@ -9,8 +9,8 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/config/policyfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
-	"github.com/holdfast-dev/holdfast/server/internal/policy/policyfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // Objects are ordered by index. Their dates come from clocks that may have been wrong, so whatever depends on

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 const day = 24 * time.Hour

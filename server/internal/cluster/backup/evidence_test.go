@@ -9,10 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // HF-24.7

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // markerTimeout keeps a store that does not accept writes from delaying a restore.

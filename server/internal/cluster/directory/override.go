@@ -13,8 +13,8 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // isSettling reports whether a cluster has been declared lost, but still has its namespaces.

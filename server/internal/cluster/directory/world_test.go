@@ -20,9 +20,9 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // A world is a deterministic model of three clusters. Each has a real lock table and a real Node, and only

@@ -13,10 +13,10 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // Two incarnations of a cluster would grant the same locks, so one of them stops when their nodes meet in a

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // checkEntries reports everything in dir that a node does not put there. The chains do not cover such
@@ -23,7 +22,7 @@ func (v *verifier) checkEntries(dir string) error {
 		case regular && strings.TrimSuffix(e.Name(), fsutil.TempSuffix) == keysetFile:
 		case regular && isStagedFile(e.Name()) && hasNoRecords(path):
 		case e.IsDir() && e.Name() == "lost+found" && hasNoEntries(path): // dir is a mount point
-		case e.IsDir() && strings.HasPrefix(e.Name(), datadir.ReplacedPrefix): // see SetAside
+		case e.IsDir() && strings.HasPrefix(e.Name(), fsutil.ReplacedPrefix): // see SetAside
 			v.Unproven = append(v.Unproven, path+" has the log of a replaced node, which must be verified separately")
 		default:
 			v.Problems = append(v.Problems, Problem{File: path,

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 

@@ -16,7 +16,6 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
@@ -24,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 )
 
 // severeDelay is far above the queueing delay from which a node refuses all new work.

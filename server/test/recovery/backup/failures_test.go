@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 

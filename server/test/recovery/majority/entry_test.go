@@ -14,7 +14,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )

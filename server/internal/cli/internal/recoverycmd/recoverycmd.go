@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
 // SetLogIndex returns the parser of a flag that takes a log index.

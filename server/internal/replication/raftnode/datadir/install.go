@@ -26,9 +26,6 @@ const (
 	stageMoving   = ".install-moving"
 )
 
-// ReplacedPrefix starts the name of a subdirectory with the files of a node that another has replaced.
-const ReplacedPrefix = "replaced-for-"
-
 // AgesDir has the files of package age. It is hidden, because a directory without a node may have no other files.
 const AgesDir = ".ages"
 
@@ -77,7 +74,7 @@ func Install(ctx context.Context, path string, opts Options, replace bool, write
 		return "", &StartError{Failure: Inaccessible, Dir: path, Problem: "was not changed, because the new node could not be written", Err: err}
 	}
 	if target.has(NodeFile) {
-		movedTo = target.file(ReplacedPrefix + nodeID)
+		movedTo = target.file(fsutil.ReplacedPrefix + nodeID)
 	}
 	if err := renameDurably(target.file(stageWriting), target.file(stageComplete)); err != nil {
 		return "", &StartError{Failure: Inaccessible, Dir: path, Problem: "cannot be written", Err: err}
@@ -115,7 +112,7 @@ func (d *Dir) moveOldFiles() error {
 	if err := staged.readIdentity(); err != nil {
 		return err
 	}
-	aside := d.file(ReplacedPrefix + staged.NodeID())
+	aside := d.file(fsutil.ReplacedPrefix + staged.NodeID())
 	for _, name := range nodeFiles {
 		if !d.has(name) {
 			continue
@@ -170,5 +167,5 @@ func Identify(path string) (nodeID string, in Incarnation, err error) {
 // MayReplace reports whether the node is new in an existing cluster and has not started yet, so that it may
 // find a predecessor's files outside this directory. name is the subdirectory to move them to.
 func (d *Dir) MayReplace() (name string, ok bool) {
-	return ReplacedPrefix + d.NodeID(), !d.id.Started && (d.Joining() || d.id.Epoch > 0)
+	return fsutil.ReplacedPrefix + d.NodeID(), !d.id.Started && (d.Joining() || d.id.Epoch > 0)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 )
 
 var payloadFiles = []string{DatabaseFile, WALFile, SnapshotDir}
@@ -58,7 +60,7 @@ func TestInstallIsAtomic(t *testing.T) {
 			t.Errorf("after %d renames, the directory counts as empty", len(replaced))
 		}
 		current := openWhole(t, path)
-		if current != old && openWhole(t, filepath.Join(path, ReplacedPrefix+current)) != old {
+		if current != old && openWhole(t, filepath.Join(path, fsutil.ReplacedPrefix+current)) != old {
 			t.Errorf("after %d renames, the old node is lost", len(replaced))
 		}
 		replaced = append(replaced, current != old)

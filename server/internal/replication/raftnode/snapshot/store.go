@@ -25,7 +25,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"

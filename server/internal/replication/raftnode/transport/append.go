@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
 // AppendEntries implements raft.Transport. It sends nothing while the local disk is stalled, so

@@ -3,7 +3,7 @@ package transport
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/server/internal/dev/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 )
 
 // Parallel append

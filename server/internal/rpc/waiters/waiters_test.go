@@ -11,11 +11,11 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/journal/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

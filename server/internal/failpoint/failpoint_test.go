@@ -14,7 +14,7 @@ import (
 func TestNamesMatchCallSites(t *testing.T) {
 	call := regexp.MustCompile(`failpoint\.Reach\("([^"]*)"\)`)
 	var found []string
-	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
