@@ -127,9 +127,8 @@ chaos-moves: ## Move namespaces between real clusters under kills, partitions an
 	$(LONG_TEST) ./test/sharding -run TestChaos -args -moves $(MOVES) $(if $(SEED),-seed $(SEED))
 
 .PHONY: overload
-overload: CLIENTS = 10000
-overload: ## Run crowds of clients against secured clusters. Requires an idle machine and 20,000 open files. CLIENTS=10000.
-	$(LONG_TEST) ./test/overload -run '$(ONLY)' -args -clients $(CLIENTS)
+overload: ## Run crowds of clients against secured clusters. Requires an idle machine and 20,000 open files. CLIENTS=n (default: by the number of cores).
+	$(LONG_TEST) ./test/overload -run '$(ONLY)' $(if $(CLIENTS),-args -clients $(CLIENTS))
 
 .PHONY: drill
 drill: LOCKS = 0

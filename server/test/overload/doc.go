@@ -2,5 +2,5 @@
 // bystanders that only hold a lock, and fails if any client loses its session or the cluster its leader.
 //
 // The crowd runs in copies of the test executable, because one process would run out of file descriptors.
-// `make overload` runs the tests with 10,000 clients.
+// `make overload` runs the tests.
 package overload

@@ -3,7 +3,9 @@ package overload
 import (
 	"context"
 	"flag"
+	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -18,10 +20,14 @@ import (
 
 var (
 	binary  string
-	clients = flag.Int("clients", 10_000, "size of the crowd")
+	clients = flag.Int("clients", min(clientsPerCore*runtime.GOMAXPROCS(0), maxClients), "size of the crowd")
 )
 
 const (
+	// The crowd shares the machine with the nodes. With more clients per core, it lacks the CPU time to send its renewals.
+	clientsPerCore = 2000
+	maxClients     = 10_000
+
 	bystanders = 50
 	// ttl is the default. A session that is going to be lost because of an event is lost within this time.
 	ttl = 30 * time.Second
@@ -36,6 +42,9 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	flag.Parse()
+	fmt.Printf("The crowd has %d clients on %d cores. The default is %d per core, up to %d; CLIENTS overrides it.\n",
+		*clients, runtime.GOMAXPROCS(0), clientsPerCore, maxClients)
 	testbinary.Main(m, &binary)
 }
 
