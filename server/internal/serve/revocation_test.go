@@ -38,10 +38,20 @@ func launchWithCertificates(t *testing.T, certificates ...string) []*testNode {
 // onLeader repeats a membership change on whichever node leads until it succeeds.
 func onLeader(t *testing.T, what string, nodes []*testNode, change func(*Server) error) {
 	t.Helper()
+	var err error
+	defer func() {
+		if err != nil {
+			t.Logf("the last attempt failed: %v", err)
+		}
+	}()
 	waitFor(t, what, func() bool {
 		return slices.ContainsFunc(nodes, func(n *testNode) bool {
 			s := n.server.Load()
-			return s != nil && s.IsLeader() && change(s) == nil
+			if s == nil || !s.IsLeader() {
+				return false
+			}
+			err = change(s)
+			return err == nil
 		})
 	})
 }
@@ -155,6 +165,7 @@ func TestReadmittedNodeJoinsAndLeads(t *testing.T) {
 	launch(readmitted)
 	waitFor(t, "the new node reports the remedy", refused.seen)
 	onLeader(t, "the node is readmitted", nodes, func(s *Server) error { return s.members.Readmit(t.Context(), "n4") })
+	onLeader(t, "the readmission can be repeated", nodes, func(s *Server) error { return s.members.Readmit(t.Context(), "n4") })
 	waitForCluster(t, nodes[1:]...)
 	transferTo(t, nodes, readmitted)
 	launch(late)

@@ -167,7 +167,8 @@ func (m *Manager) revoke(ctx context.Context, nodeID string, seen map[string]cer
 	return revoked, nil
 }
 
-// Readmit makes the certificate of the removed member with the given ID or name valid again.
+// Readmit makes the certificate of the removed member with the given ID or name valid again. It succeeds if the
+// certificate is valid already, so that a call with an unknown outcome can be repeated.
 func (m *Manager) Readmit(ctx context.Context, node string) error {
 	return m.changes.exclusively(ctx, func() error {
 		var id string // fixed by the first call of edit, because an earlier node may have the same name
@@ -180,7 +181,7 @@ func (m *Manager) Readmit(ctx context.Context, node string) error {
 				return r.Readmit(id)
 			})
 		}
-		if err == nil && id == "" {
+		if err == nil && id == "" && m.formerMember(node) == "" {
 			return invalidFieldError("node_id", "no certificate was revoked with the removal of "+node, "use the name or ID of a removed member")
 		}
 		return m.toAPIError(err, node)
