@@ -21,7 +21,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Consumer receives the committed log. The same entries reach it on every node.
@@ -56,9 +56,9 @@ type Entry struct {
 	// nodes, and does not affect the state.
 	Appended time.Time
 	// Commands are the entry's commands, and Effects.Results has one result for each.
-	Commands []locktable.Command
+	Commands []lockcmd.Command
 	// Effects are the results and events that the entry produced.
-	Effects locktable.Effects
+	Effects lockcmd.Effects
 }
 
 // Configuration is a committed log entry that sets the membership.
@@ -79,11 +79,11 @@ type Member struct {
 type Snapshot struct {
 	// Index is the last Entry that the snapshot covers, and Time is the cluster time of that entry.
 	Index uint64
-	Time  locktable.Millis
+	Time  lockcmd.Millis
 	// ConfigurationIndex is the last Configuration that it covers, which can be later than Index.
 	ConfigurationIndex uint64
 	// Admission is never nil.
-	Admission *locktable.AdmissionState
+	Admission *lockcmd.AdmissionState
 	ClusterID string
 	Epoch     uint32
 }

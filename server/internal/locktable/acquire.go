@@ -1,10 +1,12 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // implicitRequest is the request ID of a sessionless acquire in its implicit session (HF-4.12).
 const implicitRequest = 1
 
 // acquire authorizes and deduplicates an Acquire, and executes it if it is new (HF-4).
-func (t *Table) acquire(c *Acquire) {
+func (t *Table) acquire(c *lockcmd.Acquire) {
 	if c.Session == 0 {
 		t.acquireSessionless(c)
 		return
@@ -26,16 +28,16 @@ func (t *Table) acquire(c *Acquire) {
 
 // acquireSessionless runs an acquire in a new implicit session, unless its nonce marks it as a
 // retry (HF-4.12).
-func (t *Table) acquireSessionless(c *Acquire) {
-	key := c.nonceKey()
+func (t *Table) acquireSessionless(c *lockcmd.Acquire) {
+	key := acquireNonce(c)
 	digest := t.digest(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		t.retrySessionless(n, digest)
 		return
 	}
 	// Check the grant's quotas too, so that such a rejection does not leave an ended session behind.
-	need := c.usage(t, t.expandClaims(c.Claims))
-	need.add(Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, "", c.Nonce)})
+	need := acquireUsage(c, t, t.expandClaims(c.Claims))
+	need.Add(lockcmd.Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, "", c.Nonce)})
 	if !t.requireAcquire(c, c.Namespace) || !t.checkOpenQuotas(c.Namespace, c.Principal, need) {
 		return
 	}
@@ -49,7 +51,7 @@ func (t *Table) acquireSessionless(c *Acquire) {
 	bound := *c
 	bound.Session, bound.Request, bound.Acked = s.id, implicitRequest, 0
 	t.processAcquire(s, &bound, digest)
-	t.endImplicit(s, Closed, "")
+	t.endImplicit(s, lockcmd.Closed, "")
 	t.setResultSession(s)
 	if !s.alive() {
 		t.result.SessionDeadline = 0
@@ -59,7 +61,7 @@ func (t *Table) acquireSessionless(c *Acquire) {
 // retrySessionless returns the current result of the acquire that first used the nonce.
 func (t *Table) retrySessionless(n *nonce, digest uint64) {
 	if n.session == 0 {
-		t.result.Outcome, t.result.First = Cancelled, n.cancelIndex
+		t.result.Outcome, t.result.First = lockcmd.Cancelled, n.cancelIndex
 		return
 	}
 	s := t.sessions[n.session]
@@ -68,7 +70,7 @@ func (t *Table) retrySessionless(n *nonce, digest uint64) {
 	}
 	t.setResultSession(s)
 	if n.digest != digest {
-		t.reject(RequestIDReused)
+		t.reject(lockcmd.RequestIDReused)
 		return
 	}
 	if entry := t.findDedupEntry(s, implicitRequest); entry != nil {
@@ -83,16 +85,16 @@ func (t *Table) retrySessionless(n *nonce, digest uint64) {
 		}
 		return
 	}
-	t.reject(StaleRequest) // the result was acknowledged or evicted
+	t.reject(lockcmd.StaleRequest) // the result was acknowledged or evicted
 	t.result.Floor = s.floor
 }
 
 // processAcquire executes a new acquire. In the order of HF-4.3, it checks for re-entry, checks the
 // quota, and then grants or queues the request.
-func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
+func (t *Table) processAcquire(s *session, c *lockcmd.Acquire, digest uint64) {
 	ns := s.ns
-	named := sortClaims(c.Claims)
-	if hasPermits(named) {
+	named := lockcmd.SortClaims(c.Claims)
+	if lockcmd.HasPermits(named) {
 		named = t.resolvePermits(ns, named)
 		if named == nil {
 			t.recordResult(s, &c.Caller, digest, dedupWaitable)
@@ -109,17 +111,17 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		return
 	}
 	if limit := t.effectiveLimits().GrantsPerSession; s.grants.Len+uint32(s.queuedAcquires) >= limit {
-		t.reject(QuotaExceeded)
+		t.reject(lockcmd.QuotaExceeded)
 		t.result.Limit = limit
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	if t.isLimited(&s.tenant) && !t.checkQuotas(&s.tenant, c.usage(t, claims)) {
+	if t.isLimited(&s.tenant) && !t.checkQuotas(&s.tenant, acquireUsage(c, t, claims)) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
 	spec := grantSpec{
-		GrantOptions: c.GrantOptions.clone(), owner: o, named: named, expanded: claims, locks: locks,
+		GrantOptions: c.GrantOptions.Clone(), owner: o, named: named, expanded: claims, locks: locks,
 		nesting: t.resolveNesting(s, c), arrival: t.at,
 	}
 	if t.admission.Policy.HasLockPolicies() && !t.applyLockPolicies(s, named, &spec.GrantOptions) {
@@ -143,7 +145,7 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 		GrantOptions: spec.GrantOptions, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
 		noReentry: c.NoReentry, nesting: spec.nesting, ns: ns, owner: o, suspension: suspension,
 	}
-	r.inherited, r.deadline = spec.inherited, earlier(r.deadline, spec.inherited.due())
+	r.inherited, r.deadline = spec.inherited, lockcmd.EarlierDeadline(r.deadline, spec.inherited.due())
 	r.pureConversion = ns.isPureConversion(o, named)
 	r.initEntries(claims, locks)
 	r.initNamedClaims(named)
@@ -154,13 +156,13 @@ func (t *Table) processAcquire(s *session, c *Acquire, digest uint64) {
 }
 
 // grantImmediately creates the grant for an acquire that does not have to wait.
-func (t *Table) grantImmediately(s *session, c *Acquire, spec *grantSpec, digest uint64) {
+func (t *Table) grantImmediately(s *session, c *lockcmd.Acquire, spec *grantSpec, digest uint64) {
 	g := t.newGrant(spec)
 	t.startImplicitTTL(s, c.Request)
 	t.setGranted(g)
 	t.recordResult(s, &c.Caller, digest, dedupWaitable)
-	t.emit(Event{
-		Kind: EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+	t.emit(lockcmd.Event{
+		Kind: lockcmd.EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 		Request: c.Request, Claims: t.result.Grant.Claims, Grant: t.result.Grant,
 		SessionMetadata: s.metadata, Metadata: g.Metadata,
 	})
@@ -178,23 +180,23 @@ func (t *Table) startImplicitTTL(s *session, request uint64) {
 }
 
 func (t *Table) setGranted(g *grant) {
-	t.result.Outcome = Granted
+	t.result.Outcome = lockcmd.Granted
 	t.result.Grant = t.grantInfo(g)
 	t.setResultSession(g.session())
 }
 
 // isPureConversion reports whether every named claim upgrades a lock that the owner already holds
 // (HF-4.4).
-func (ns *namespace) isPureConversion(o *owner, named []Claim) bool {
+func (ns *namespace) isPureConversion(o *owner, named []lockcmd.Claim) bool {
 	if o.grants.Len == 0 {
 		return false
 	}
 	for _, c := range named {
 		l := ns.find(c.Name)
-		if l == nil || c.takesPermits() {
+		if l == nil || c.TakesPermits() {
 			return false
 		}
-		if cover := l.coverOf(o); cover == None || cover.Covers(c.Mode) {
+		if cover := l.coverOf(o); cover == lockcmd.None || cover.Covers(c.Mode) {
 			return false
 		}
 	}
@@ -203,7 +205,7 @@ func (ns *namespace) isPureConversion(o *owner, named []Claim) bool {
 
 // initEntries creates an unlinked queue entry for each claim. locks[i] is the lock of claims[i], or
 // nil if it must be created.
-func (r *request) initEntries(claims []Claim, locks []*lock) {
+func (r *request) initEntries(claims []lockcmd.Claim, locks []*lock) {
 	r.entries = make([]queueEntry, len(claims))
 	for i, c := range claims {
 		l := locks[i]
@@ -211,7 +213,7 @@ func (r *request) initEntries(claims []Claim, locks []*lock) {
 			l = r.ns.newLock(c.Name)
 		}
 		l.inflate()
-		if c.takesPermits() {
+		if c.TakesPermits() {
 			l.ensureSemaphore(c.Permits)
 		}
 		r.ns.t.meter.add(entrySteps)
@@ -221,8 +223,8 @@ func (r *request) initEntries(claims []Claim, locks []*lock) {
 
 // initNamedClaims stores the named claims. It reuses the locks' name strings instead of copying the
 // command's.
-func (r *request) initNamedClaims(named []Claim) {
-	r.named = make([]Claim, 0, len(named))
+func (r *request) initNamedClaims(named []lockcmd.Claim) {
+	r.named = make([]lockcmd.Claim, 0, len(named))
 	for i := range r.entries {
 		if name := r.entries[i].lock.name; len(named) > 0 && named[0].Name == name {
 			c := named[0]
@@ -235,7 +237,7 @@ func (r *request) initNamedClaims(named []Claim) {
 // grantOrQueue inserts a new acquire or upgrade into the wait order and applies the grant rule at
 // that position (HF-4.3). If the request is grantable, it calls grant. Otherwise the request waits,
 // unless its wait limit is 0, a queue is full or a quota is reached.
-func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
+func (t *Table) grantOrQueue(r *request, wait lockcmd.Millis, grant func()) {
 	t.enqueue(r)
 	if r.isGrantable() {
 		t.countOvertakes(r, nil)
@@ -250,13 +252,13 @@ func (t *Table) grantOrQueue(r *request, wait Millis, grant func()) {
 	switch {
 	case wait == 0:
 		t.refuseTry(r)
-	case !t.rejectIfQueueFull(r) && t.checkQueueSize(r) && t.checkDeclaredWait(r) && t.checkQuotas(&r.session.tenant, Usage{Waiters: 1, Bytes: r.bytes()}):
+	case !t.rejectIfQueueFull(r) && t.checkQueueSize(r) && t.checkDeclaredWait(r) && t.checkQuotas(&r.session.tenant, lockcmd.Usage{Waiters: 1, Bytes: r.bytes()}):
 		t.startWait(r)
 		return
 	}
 	t.dequeue(r)
 	t.compactLocks(r)
-	t.recordResult(r.session, &Caller{Request: r.id}, r.digest, dedupWaitable)
+	t.recordResult(r.session, &lockcmd.Caller{Request: r.id}, r.digest, dedupWaitable)
 }
 
 // startWait adds an enqueued request to the replicated state and resolves any deadlock that it
@@ -269,8 +271,8 @@ func (t *Table) startWait(r *request) {
 	}
 	t.noteWaiter(r)
 	blocking, queueLength := t.describeQueued(r)
-	t.emit(Event{
-		Kind: EventQueued, Namespace: r.ns.name, Principal: r.session.principal, Session: r.session.id, Owner: r.ownerKey,
+	t.emit(lockcmd.Event{
+		Kind: lockcmd.EventQueued, Namespace: r.ns.name, Principal: r.session.principal, Session: r.session.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival, Converts: r.converts, Claims: r.named,
 		SessionMetadata: r.session.metadata, Metadata: r.Metadata, QueueLength: queueLength, Blocking: blocking,
 	})
@@ -302,10 +304,10 @@ func (t *Table) attachWait(r *request) {
 	t.waiterCount++
 	t.meter.add(entitySteps + r.size())
 	r.ns.queueSize.add(s.principal, r.size())
-	s.tenant.charge(Usage{Waiters: 1, Bytes: r.bytes()})
+	s.tenant.charge(lockcmd.Usage{Waiters: 1, Bytes: r.bytes()})
 	if r.converts == 0 {
 		s.queuedAcquires++
-		s.tenant.charge(Usage{Grants: 1})
+		s.tenant.charge(lockcmd.Usage{Grants: 1})
 	}
 	r.owner.addWait(r)
 	r.ns.addChild(r)
@@ -318,7 +320,7 @@ func (t *Table) attachWait(r *request) {
 
 // setQueued fills in a Queued result with the waiter's current position (HF-4.2).
 func (t *Table) setQueued(r *request) {
-	t.result.Outcome = Queued
+	t.result.Outcome = lockcmd.Queued
 	t.result.Arrival = r.arrival
 	t.setResultSession(r.session)
 	if !t.skipBlockers {

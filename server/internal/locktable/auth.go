@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -39,7 +40,7 @@ func (t *Table) cloneGroups(groups []string) (own []string) {
 }
 
 // firstDenied returns the name of the first claim on which the action is not allowed, or "".
-func firstDenied(access *policy.Access, action policy.Action, namespace string, claims []Claim) string {
+func firstDenied(access *policy.Access, action policy.Action, namespace string, claims []lockcmd.Claim) string {
 	for _, c := range claims {
 		if !access.Allows(action, namespace, c.Name) {
 			return c.Name
@@ -50,24 +51,24 @@ func firstDenied(access *policy.Access, action policy.Action, namespace string, 
 
 func (t *Table) require(allowed bool) bool {
 	if !allowed {
-		t.reject(AccessDenied)
+		t.reject(lockcmd.AccessDenied)
 	}
 	return allowed
 }
 
-func (t *Table) requireAdmin(c Command) bool {
+func (t *Table) requireAdmin(c lockcmd.Command) bool {
 	return t.require(t.accessOf(c.Sender()).AllowsCluster(policy.Admin))
 }
 
 // requireNamespace checks that the sender may lock at least one name in the namespace.
-func (t *Table) requireNamespace(c Command, namespace string) bool {
+func (t *Table) requireNamespace(c lockcmd.Command, namespace string) bool {
 	t.result.Namespace = namespace
 	return t.require(t.accessOf(c.Sender()).AllowsAny(policy.Lock, namespace, ""))
 }
 
 // requireLock checks that the caller may lock every named claim, whatever its mode. The intention
 // claims that they imply on their ancestors need no permission.
-func (t *Table) requireLock(c *Caller, namespace string, named []Claim) bool {
+func (t *Table) requireLock(c *lockcmd.Caller, namespace string, named []lockcmd.Claim) bool {
 	denied := firstDenied(t.accessOf(c.Principal, c.Groups), policy.Lock, namespace, named)
 	if denied != "" {
 		t.result.Namespace, t.result.Name = namespace, denied
@@ -75,25 +76,8 @@ func (t *Table) requireLock(c *Caller, namespace string, named []Claim) bool {
 	return t.require(denied == "")
 }
 
-// DeniedClaim returns the first requested or declared claim that access does not allow, or the zero
-// Claim. Declared claims need permission because they can defer other clients.
-func (c *Acquire) DeniedClaim(access *policy.Access, namespace string) Claim {
-	lists := [2][]Claim{c.Claims}
-	if c.Declaration != nil {
-		lists[1] = c.Declaration.Claims
-	}
-	for _, claims := range lists {
-		for _, claim := range claims {
-			if !access.Allows(policy.Lock, namespace, claim.Name) {
-				return claim
-			}
-		}
-	}
-	return Claim{}
-}
-
 // requireAcquire is requireLock for the requested and the declared claims.
-func (t *Table) requireAcquire(c *Acquire, namespace string) bool {
+func (t *Table) requireAcquire(c *lockcmd.Acquire, namespace string) bool {
 	denied := c.DeniedClaim(t.accessOf(c.Principal, c.Groups), namespace).Name
 	if denied != "" {
 		t.result.Namespace, t.result.Name = namespace, denied
@@ -106,11 +90,11 @@ func (t *Table) requireAcquire(c *Acquire, namespace string) bool {
 //
 // A revocation needs this to learn that its target does not exist. Other senders get the same
 // result for a missing and a forbidden target, so they cannot probe grant IDs, which are sequential.
-func (t *Table) requireRevokeAll(c Command, namespace string) bool {
+func (t *Table) requireRevokeAll(c lockcmd.Command, namespace string) bool {
 	return t.require(t.accessOf(c.Sender()).Allows(policy.Revoke, namespace, ""))
 }
 
 // requireRevoke checks that the sender may revoke every named claim of a grant.
-func (t *Table) requireRevoke(c Command, g *grant) bool {
+func (t *Table) requireRevoke(c lockcmd.Command, g *grant) bool {
 	return t.require(firstDenied(t.accessOf(c.Sender()), policy.Revoke, g.session().namespace, g.namedClaims(nil)) == "")
 }

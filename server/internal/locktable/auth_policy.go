@@ -3,11 +3,12 @@ package locktable
 import (
 	"sort"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // setPolicy replaces the policy (HF-15.4). An identical policy changes nothing.
-func (t *Table) setPolicy(c *SetPolicy) {
+func (t *Table) setPolicy(c *lockcmd.SetPolicy) {
 	if !t.requireAdmin(c) {
 		return
 	}
@@ -15,7 +16,7 @@ func (t *Table) setPolicy(c *SetPolicy) {
 	t.result.Revision = revision
 	isRetry := unchanged && revision > 0 && c.ExpectedRevision == revision-1
 	if c.CheckRevision && c.ExpectedRevision != revision && !isRetry {
-		t.reject(RevisionMismatch)
+		t.reject(lockcmd.RevisionMismatch)
 		return
 	}
 	if unchanged {
@@ -24,7 +25,7 @@ func (t *Table) setPolicy(c *SetPolicy) {
 	}
 	compiled, err := policy.Compile(c.Policy)
 	if err != nil {
-		t.reject(InvalidPolicy)
+		t.reject(lockcmd.InvalidPolicy)
 		t.result.Err = err
 		return
 	}
@@ -34,7 +35,7 @@ func (t *Table) setPolicy(c *SetPolicy) {
 	t.abortDeniedWaits()
 }
 
-// PreviousPolicy returns the policy that the last SetPolicy replaced, and whether that command was a
+// PreviousPolicy returns the policy that the last lockcmd.SetPolicy replaced, and whether that command was a
 // rollback (HF-15.4). The caller must not modify the document.
 func (t *Table) PreviousPolicy() (previous policy.Document, rolledBack bool) {
 	if t.policy == nil {
@@ -62,7 +63,7 @@ func (t *Table) installPolicy(p *policy.Policy, record *storedPolicy) {
 	}
 	t.policy, record.document = record, p.Document()
 	t.store.add(t.policy)
-	t.admission = t.admission.clone()
+	t.admission = t.admission.Clone()
 	t.admission.Policy, t.admission.Revision = p, record.revision
 	t.cachedAccess = senderAccess{}
 	t.updateQuotas()
@@ -79,9 +80,9 @@ func (t *Table) abortDeniedWaits() {
 			}
 		}
 	}
-	sort.Slice(denied, func(i, j int) bool { return denied[i].arrival.before(denied[j].arrival) })
+	sort.Slice(denied, func(i, j int) bool { return denied[i].arrival.Before(denied[j].arrival) })
 	for _, r := range denied {
-		t.abortWait(r, Revoked, NotEnded, t.inV0(accessWithdrawnV0))
+		t.abortWait(r, lockcmd.Revoked, lockcmd.NotEnded, t.inV0(accessWithdrawnV0))
 		t.enqueueBacklog(r.ns, &backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
 	}
 }

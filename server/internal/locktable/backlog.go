@@ -1,6 +1,10 @@
 package locktable
 
-import "container/heap"
+import (
+	"container/heap"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // The backlog bounds the work of one Apply (HF-2.3a). An expiry takes effect immediately, but
 // removing the grants and waits, emitting events and granting the next waiters are deferred to this
@@ -170,7 +174,7 @@ func (t *Table) clearPendingGrants(ns *namespace) {
 type resumeKey struct {
 	kind            backlogKind
 	namespace, name string
-	mode            Mode
+	mode            lockcmd.Mode
 }
 
 func (item *backlogItem) resumeKey() resumeKey {
@@ -188,7 +192,7 @@ func (t *Table) restartScan(key resumeKey) bool {
 	item := t.backlog.resumable[key]
 	if item != nil {
 		t.store.touch(item.header())
-		item.arrival, item.grant = Index{}, 0
+		item.arrival, item.grant = lockcmd.Index{}, 0
 	}
 	return item != nil
 }
@@ -285,7 +289,7 @@ func (t *Table) processItem(ns *namespace, item *backlogItem) {
 // endScheduledGrant removes a grant for the backlog. Only the grant of a deadlock victim can still be live.
 func (t *Table) endScheduledGrant(g *grant) {
 	if !g.isEnding() {
-		t.setEnding(g, VictimReleased, "")
+		t.setEnding(g, lockcmd.VictimReleased, "")
 	}
 	reason, detail := g.endReason()
 	t.endGrant(g, reason, detail)

@@ -5,6 +5,8 @@ import (
 	"hash/maphash"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // baseline is a minimal stand-in for a lock table. It performs only the memory accesses that any
@@ -33,7 +35,7 @@ type baselineLock struct {
 }
 
 type baselineSession struct {
-	deadline Millis
+	deadline lockcmd.Millis
 	results  []baselineResult // ring buffer indexed by request ID
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // BenchmarkGrowth compares the cost of an uncontended command in a small and a large configuration:
@@ -27,7 +29,9 @@ func BenchmarkGrowth(b *testing.B) {
 		compareSizes(b, 1, 10_000, func(waiters int) worker {
 			f := newFixtureWithLocks(11_001, 1000)
 			f.queue(waiters, func(i int) string { return fmt.Sprintf("tenants/%d/queue", i%100) })
-			return f.worker(b, func(i int) []Claim { return []Claim{{Name: fmt.Sprintf("tenants/%d/free-%d", i%1000, i), Mode: X}} })
+			return f.worker(b, func(i int) []lockcmd.Claim {
+				return []lockcmd.Claim{{Name: fmt.Sprintf("tenants/%d/free-%d", i%1000, i), Mode: lockcmd.X}}
+			})
 		})
 	})
 	b.Run("depth", func(b *testing.B) {
@@ -36,7 +40,9 @@ func BenchmarkGrowth(b *testing.B) {
 			for level := 1; level < depth; level++ {
 				above += fmt.Sprintf("level-%d/", level)
 			}
-			return newFixtureWithLocks(100, 1000).worker(b, func(i int) []Claim { return []Claim{{Name: fmt.Sprintf("%sfree-%d", above, i), Mode: X}} })
+			return newFixtureWithLocks(100, 1000).worker(b, func(i int) []lockcmd.Claim {
+				return []lockcmd.Claim{{Name: fmt.Sprintf("%sfree-%d", above, i), Mode: lockcmd.X}}
+			})
 		})
 	})
 }
@@ -69,7 +75,7 @@ func BenchmarkWaitScaling(b *testing.B) {
 		"priority": priorityWait, "holder": waitByHolder, "one-owner": handOffToBusyOwner,
 		"table": rowWaitBehindTable, "readers": readerBehindWriter,
 		"try-table": tryTableLock, "re-entry": rowReentry, "waited-for": waitByBlocker,
-		"readers-and-writers": mixedModeHandOff(S, X), "tables-and-rows": mixedModeHandOff(S, IX), "priority-among-rows": priorityRowWait,
+		"readers-and-writers": mixedModeHandOff(lockcmd.S, lockcmd.X), "tables-and-rows": mixedModeHandOff(lockcmd.S, lockcmd.IX), "priority-among-rows": priorityRowWait,
 	} {
 		b.Run(name, func(b *testing.B) {
 			compareSizes(b, 1, 10_000, func(others int) worker { return newWorker(b, others) })
@@ -90,23 +96,23 @@ func repeated(each int, step func()) worker {
 }
 
 // waitAndCancel returns a worker that queues a request and cancels it.
-func (f *fixture) waitAndCancel(b *testing.B, request func() *Acquire) worker {
+func (f *fixture) waitAndCancel(b *testing.B, request func() *lockcmd.Acquire) worker {
 	return repeated(2, func() {
 		wait := request()
-		f.mustApply(b, wait, Queued)
-		f.mustApply(b, &Cancel{Caller: wait.Caller}, Cancelled)
+		f.mustApply(b, wait, lockcmd.Queued)
+		f.mustApply(b, &lockcmd.Cancel{Caller: wait.Caller}, lockcmd.Cancelled)
 	})
 }
 
 // priorityWait queues a high-priority request while the others wait for a different lock.
 func priorityWait(b *testing.B, others int) worker {
 	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "a"), Granted)
-	f.mustApply(b, f.acquireX(1, "", "b"), Granted)
+	f.mustApply(b, f.acquireX(1, "", "a"), lockcmd.Granted)
+	f.mustApply(b, f.acquireX(1, "", "b"), lockcmd.Granted)
 	for i := range others {
-		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "b"), Queued)
+		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "b"), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *Acquire {
+	return f.waitAndCancel(b, func() *lockcmd.Acquire {
 		wait := f.acquireX(2, "", "a")
 		wait.Priority = 1
 		return wait
@@ -116,16 +122,16 @@ func priorityWait(b *testing.B, others int) worker {
 // priorityRowWait queues a row request in the middle of the table's queue, between two priorities.
 func priorityRowWait(b *testing.B, others int) worker {
 	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "table/a"), Granted)
-	f.mustApply(b, f.acquireX(1, "", "table/b"), Granted)
+	f.mustApply(b, f.acquireX(1, "", "table/a"), lockcmd.Granted)
+	f.mustApply(b, f.acquireX(1, "", "table/b"), lockcmd.Granted)
 	for i := range others {
 		wait := f.acquireX(1, fmt.Sprint(i), "table/b")
 		if i < others/2 {
 			wait.Priority = 1
 		}
-		f.mustApply(b, wait, Queued)
+		f.mustApply(b, wait, lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *Acquire {
+	return f.waitAndCancel(b, func() *lockcmd.Acquire {
 		wait := f.acquireX(2, "", "table/a")
 		wait.Priority = 1
 		return wait
@@ -135,31 +141,31 @@ func priorityRowWait(b *testing.B, others int) worker {
 // waitByHolder queues a request whose owner holds one of its session's 1,000 grants.
 func waitByHolder(b *testing.B, others int) worker {
 	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "a"), Granted)
+	f.mustApply(b, f.acquireX(1, "", "a"), lockcmd.Granted)
 	for i := range 1000 {
-		f.mustApply(b, f.acquireX(2, fmt.Sprint(i), fmt.Sprint(i)), Granted)
+		f.mustApply(b, f.acquireX(2, fmt.Sprint(i), fmt.Sprint(i)), lockcmd.Granted)
 	}
 	for i := range others {
-		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "a"), Queued)
+		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "a"), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *Acquire { return f.acquireX(2, "500", "a") })
+	return f.waitAndCancel(b, func() *lockcmd.Acquire { return f.acquireX(2, "500", "a") })
 }
 
 // waitByBlocker queues a request whose owner blocks another waiter, which forces a deadlock search.
 func waitByBlocker(b *testing.B, others int) worker {
 	f := newFixtureWithQueue(b, others)
-	return f.waitAndCancel(b, func() *Acquire { return f.acquireX(2, "", "rows/a") })
+	return f.waitAndCancel(b, func() *lockcmd.Acquire { return f.acquireX(2, "", "rows/a") })
 }
 
 // newFixtureWithQueue returns a fixture in which session 1 holds rows/a with the given number of
 // waiters, and session 2 holds rows/b with one waiter.
 func newFixtureWithQueue(b testing.TB, waiters int) *fixture {
 	f := newFixture(3)
-	f.mustApply(b, f.acquireX(1, "", "rows/a"), Granted)
-	f.mustApply(b, f.acquireX(2, "", "rows/b"), Granted)
-	f.mustApply(b, f.acquireX(3, "", "rows/b"), Queued)
+	f.mustApply(b, f.acquireX(1, "", "rows/a"), lockcmd.Granted)
+	f.mustApply(b, f.acquireX(2, "", "rows/b"), lockcmd.Granted)
+	f.mustApply(b, f.acquireX(3, "", "rows/b"), lockcmd.Queued)
 	for i := range waiters {
-		f.mustApply(b, f.acquireIn([]Mode{X, S}[i%2], 3, fmt.Sprint(i), "rows/a"), Queued)
+		f.mustApply(b, f.acquireIn([]lockcmd.Mode{lockcmd.X, lockcmd.S}[i%2], 3, fmt.Sprint(i), "rows/a"), lockcmd.Queued)
 	}
 	return f
 }
@@ -168,17 +174,17 @@ func newFixtureWithQueue(b testing.TB, waiters int) *fixture {
 func handOffToBusyOwner(b *testing.B, others int) worker {
 	f := newFixture(2)
 	for i := range 100 {
-		f.mustApply(b, f.acquireX(2, "", fmt.Sprint("held-", i)), Granted)
+		f.mustApply(b, f.acquireX(2, "", fmt.Sprint("held-", i)), lockcmd.Granted)
 	}
 	for i := range others {
-		f.mustApply(b, f.acquireX(1, "", fmt.Sprint(i)), Granted)
-		f.mustApply(b, f.acquireX(2, "", fmt.Sprint(i)), Queued)
+		f.mustApply(b, f.acquireX(1, "", fmt.Sprint(i)), lockcmd.Granted)
+		f.mustApply(b, f.acquireX(2, "", fmt.Sprint(i)), lockcmd.Queued)
 	}
 	return repeated(4, func() {
-		first := f.mustApply(b, f.acquireX(1, "", "a"), Granted).Grant.ID
-		f.mustApply(b, f.acquireX(2, "", "a"), Queued)
-		f.mustApply(b, &Release{Caller: f.caller(1, 1000), Grant: first}, Done)
-		f.mustApply(b, &Release{Caller: f.caller(2, 1000), Grant: first + 1}, Done)
+		first := f.mustApply(b, f.acquireX(1, "", "a"), lockcmd.Granted).Grant.ID
+		f.mustApply(b, f.acquireX(2, "", "a"), lockcmd.Queued)
+		f.mustApply(b, &lockcmd.Release{Caller: f.caller(1, 1000), Grant: first}, lockcmd.Done)
+		f.mustApply(b, &lockcmd.Release{Caller: f.caller(2, 1000), Grant: first + 1}, lockcmd.Done)
 	})
 }
 
@@ -186,42 +192,42 @@ func handOffToBusyOwner(b *testing.B, others int) worker {
 // another row.
 func rowWaitBehindTable(b *testing.B, others int) worker {
 	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "table/other"), Granted)
+	f.mustApply(b, f.acquireX(1, "", "table/other"), lockcmd.Granted)
 	for i := range 2 * others {
 		if i == others {
-			f.mustApply(b, f.acquireIn(S, 1, "reader", "table"), Queued)
+			f.mustApply(b, f.acquireIn(lockcmd.S, 1, "reader", "table"), lockcmd.Queued)
 		}
-		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "table/other"), Queued)
+		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "table/other"), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *Acquire { return f.acquireX(2, "", "table/row") })
+	return f.waitAndCancel(b, func() *lockcmd.Acquire { return f.acquireX(2, "", "table/row") })
 }
 
 // readerBehindWriter queues a reader behind a writer and the other readers.
 func readerBehindWriter(b *testing.B, others int) worker {
 	f := newFixture(2)
-	reader := func(s SessionID, owner string) *Acquire { return f.acquireIn(S, s, owner, "a") }
-	f.mustApply(b, reader(1, ""), Granted)
-	f.mustApply(b, f.acquireX(1, "writer", "a"), Queued)
+	reader := func(s lockcmd.SessionID, owner string) *lockcmd.Acquire { return f.acquireIn(lockcmd.S, s, owner, "a") }
+	f.mustApply(b, reader(1, ""), lockcmd.Granted)
+	f.mustApply(b, f.acquireX(1, "writer", "a"), lockcmd.Queued)
 	for i := range others {
-		f.mustApply(b, reader(1, fmt.Sprint(i)), Queued)
+		f.mustApply(b, reader(1, fmt.Sprint(i)), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *Acquire { return reader(2, "") })
+	return f.waitAndCancel(b, func() *lockcmd.Acquire { return reader(2, "") })
 }
 
 // mixedModeHandOff passes a lock along a queue that repeats four common requests and one rare
 // request.
-func mixedModeHandOff(common, rare Mode) func(*testing.B, int) worker {
+func mixedModeHandOff(common, rare lockcmd.Mode) func(*testing.B, int) worker {
 	return func(b *testing.B, others int) worker {
 		f := newFixture(1)
-		var holders []GrantID
+		var holders []lockcmd.GrantID
 		requests := 0
-		acquire := func() Command {
+		acquire := func() lockcmd.Command {
 			requests++
-			return f.acquireIn([]Mode{rare, common, common, common, common}[requests%5], 1, fmt.Sprint(requests), "a")
+			return f.acquireIn([]lockcmd.Mode{rare, common, common, common, common}[requests%5], 1, fmt.Sprint(requests), "a")
 		}
-		apply := func(commands ...Command) {
+		apply := func(commands ...lockcmd.Command) {
 			for _, e := range f.apply(commands).Events {
-				if e.Kind == EventGranted || e.Outcome == Granted {
+				if e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted {
 					holders = append(holders, e.Grant.ID)
 				}
 			}
@@ -232,7 +238,7 @@ func mixedModeHandOff(common, rare Mode) func(*testing.B, int) worker {
 		return repeated(2, func() {
 			first := holders[0]
 			holders = holders[1:]
-			apply(&Release{Caller: f.caller(1, 1000), Grant: first}, acquire())
+			apply(&lockcmd.Release{Caller: f.caller(1, 1000), Grant: first}, acquire())
 		})
 	}
 }
@@ -242,10 +248,10 @@ func mixedModeHandOff(common, rare Mode) func(*testing.B, int) worker {
 func newFixtureWithRows(b *testing.B, read int) *fixture {
 	f := newFixture(2)
 	for i := range read {
-		f.mustApply(b, f.acquireIn(S, 1, fmt.Sprint(i), fmt.Sprint("table/", i)), Granted)
+		f.mustApply(b, f.acquireIn(lockcmd.S, 1, fmt.Sprint(i), fmt.Sprint("table/", i)), lockcmd.Granted)
 	}
-	f.mustApply(b, f.acquireIn(S, 2, "", "table/row"), Granted)
-	f.mustApply(b, f.acquireX(2, "", "table/row"), Granted)
+	f.mustApply(b, f.acquireIn(lockcmd.S, 2, "", "table/row"), lockcmd.Granted)
+	f.mustApply(b, f.acquireX(2, "", "table/row"), lockcmd.Granted)
 	return f
 }
 
@@ -253,16 +259,16 @@ func newFixtureWithRows(b *testing.B, read int) *fixture {
 func tryTableLock(b *testing.B, others int) worker {
 	f := newFixtureWithRows(b, others)
 	return repeated(1, func() {
-		try := f.acquireIn(S, 2, "reader", "table")
+		try := f.acquireIn(lockcmd.S, 2, "reader", "table")
 		try.WaitLimit = 0
-		f.mustApply(b, try, Held)
+		f.mustApply(b, try, lockcmd.Held)
 	})
 }
 
 // rowReentry re-enters the row writer's grant.
 func rowReentry(b *testing.B, others int) worker {
 	f := newFixtureWithRows(b, others)
-	return repeated(1, func() { f.mustApply(b, f.acquireX(2, "", "table/row"), Granted) })
+	return repeated(1, func() { f.mustApply(b, f.acquireX(2, "", "table/row"), lockcmd.Granted) })
 }
 
 // BenchmarkLockView measures how long viewing a lock blocks Apply.
@@ -270,13 +276,13 @@ func BenchmarkLockView(b *testing.B) {
 	for _, waiters := range []int{10, maxViewEntries} {
 		b.Run(fmt.Sprintf("waiters=%d", waiters), func(b *testing.B) {
 			f := newFixture(1)
-			f.mustApply(b, f.acquireX(1, "", "hot"), Granted)
+			f.mustApply(b, f.acquireX(1, "", "hot"), lockcmd.Granted)
 			for i := range waiters {
-				f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "hot"), Queued)
+				f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "hot"), lockcmd.Queued)
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				f.Lock(DefaultNamespace, "hot")
+				f.Lock(lockcmd.DefaultNamespace, "hot")
 			}
 		})
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // turnover is a workload that acquires and releases randomly named locks. Like the SDKs, it uses a
@@ -16,40 +18,40 @@ import (
 type turnover struct {
 	*fixture
 	rng   *rand.Rand
-	lease Millis      // 0 for no lease
-	held  [][]GrantID // by session
+	lease lockcmd.Millis      // 0 for no lease
+	held  [][]lockcmd.GrantID // by session
 }
 
 // newTurnover distributes the given number of locks over the sessions.
-func newTurnover(sessions, locks int, lease Millis) *turnover {
-	t := &turnover{newFixture(sessions), rand.New(rand.NewPCG(1, 2)), lease, make([][]GrantID, sessions+1)}
+func newTurnover(sessions, locks int, lease lockcmd.Millis) *turnover {
+	t := &turnover{newFixture(sessions), rand.New(rand.NewPCG(1, 2)), lease, make([][]lockcmd.GrantID, sessions+1)}
 	for at := 0; at < locks; {
-		var commands []Command
+		var commands []lockcmd.Command
 		for ; at < locks && len(commands) < 1000; at++ {
-			commands = append(commands, t.randomAcquire(SessionID(at%sessions+1)))
+			commands = append(commands, t.randomAcquire(lockcmd.SessionID(at%sessions+1)))
 		}
 		t.applyAll(commands)
 	}
 	return t
 }
 
-func (t *turnover) randomAcquire(s SessionID) *Acquire {
+func (t *turnover) randomAcquire(s lockcmd.SessionID) *lockcmd.Acquire {
 	caller, name := t.caller(s, 8), fmt.Sprintf("tenants/%d/rows/%x", t.rng.IntN(100), t.rng.Uint64())
-	return &Acquire{
-		Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{Name: name, Mode: X}},
-		GrantOptions: GrantOptions{Lease: t.lease},
+	return &lockcmd.Acquire{
+		Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}},
+		GrantOptions: lockcmd.GrantOptions{Lease: t.lease},
 	}
 }
 
 // applyAll applies a batch that must succeed and returns its CPU time.
-func (t *turnover) applyAll(commands []Command) time.Duration {
+func (t *turnover) applyAll(commands []lockcmd.Command) time.Duration {
 	before := cpuTime()
 	results := t.apply(commands).Results
 	used := cpuTime() - before
 	for i, r := range results {
-		if r.Outcome == Granted {
+		if r.Outcome == lockcmd.Granted {
 			t.held[r.Session] = append(t.held[r.Session], r.Grant.ID)
-		} else if r.Outcome != Done {
+		} else if r.Outcome != lockcmd.Done {
 			panic(fmt.Sprintf("%+v returned %+v", commands[i], r))
 		}
 	}
@@ -58,9 +60,9 @@ func (t *turnover) applyAll(commands []Command) time.Duration {
 
 // replace is a worker that releases random locks and acquires new ones.
 func (t *turnover) replace(commands int) float64 {
-	return t.work(commands, func(batch []Command, s SessionID, i int) []Command {
+	return t.work(commands, func(batch []lockcmd.Command, s lockcmd.SessionID, i int) []lockcmd.Command {
 		held, last := t.held[s], len(t.held[s])-1
-		batch = append(batch, &Release{Caller: t.caller(s, 8), Grant: held[i]}, t.randomAcquire(s))
+		batch = append(batch, &lockcmd.Release{Caller: t.caller(s, 8), Grant: held[i]}, t.randomAcquire(s))
 		held[i], t.held[s] = held[last], held[:last]
 		return batch
 	})
@@ -68,18 +70,18 @@ func (t *turnover) replace(commands int) float64 {
 
 // renew is a worker that renews leases.
 func (t *turnover) renew(commands int) float64 {
-	return t.work(commands, func(batch []Command, s SessionID, i int) []Command {
-		return append(batch, &Renew{Caller: t.caller(s, 8), Grant: t.held[s][i]})
+	return t.work(commands, func(batch []lockcmd.Command, s lockcmd.SessionID, i int) []lockcmd.Command {
+		return append(batch, &lockcmd.Renew{Caller: t.caller(s, 8), Grant: t.held[s][i]})
 	})
 }
 
 // work applies batches in which random sessions each operate on up to four of their locks.
-func (t *turnover) work(commands int, add func(batch []Command, s SessionID, i int) []Command) float64 {
+func (t *turnover) work(commands int, add func(batch []lockcmd.Command, s lockcmd.SessionID, i int) []lockcmd.Command) float64 {
 	used, n := time.Duration(0), 0
 	for n < commands {
-		var batch []Command
+		var batch []lockcmd.Command
 		for len(batch) < 4*batchCommands {
-			s := SessionID(1 + t.rng.IntN(len(t.held)-1))
+			s := lockcmd.SessionID(1 + t.rng.IntN(len(t.held)-1))
 			for range min(4, len(t.held[s])) {
 				batch = add(batch, s, t.rng.IntN(len(t.held[s])))
 			}
@@ -166,7 +168,7 @@ func BenchmarkMassExpiry(b *testing.B) {
 	b.Run("leases", func(b *testing.B) { expire(b, func() *fixture { return newFixtureWithLeases(day/2, 100_000) }, day/2) })
 }
 
-func expire(b *testing.B, table func() *fixture, at Millis) {
+func expire(b *testing.B, table func() *fixture, at lockcmd.Millis) {
 	var times samples
 	for range b.N {
 		b.StopTimer()
@@ -184,14 +186,14 @@ func expire(b *testing.B, table func() *fixture, at Millis) {
 }
 
 // newFixtureWithLeases returns a fixture whose leases all expire at end.
-func newFixtureWithLeases(end Millis, leases int) *fixture {
+func newFixtureWithLeases(end lockcmd.Millis, leases int) *fixture {
 	f := newFixture(1000)
 	for names := range slices.Chunk(rand.New(rand.NewPCG(1, 2)).Perm(leases), 1000) {
-		var commands []Command
+		var commands []lockcmd.Command
 		for i, name := range names {
-			commands = append(commands, &Acquire{
-				Caller: Caller{Session: SessionID(i + 1)}, Owner: strconv.Itoa(name), Claims: freeClaims(name),
-				GrantOptions: GrantOptions{Lease: end - Millis(f.index+1)},
+			commands = append(commands, &lockcmd.Acquire{
+				Caller: lockcmd.Caller{Session: lockcmd.SessionID(i + 1)}, Owner: strconv.Itoa(name), Claims: freeClaims(name),
+				GrantOptions: lockcmd.GrantOptions{Lease: end - lockcmd.Millis(f.index+1)},
 			})
 		}
 		f.apply(commands)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -16,7 +18,7 @@ const (
 )
 
 // benchPairs alternates batches of uncontended acquires and releases. One operation is one command.
-func (f *fixture) benchPairs(b *testing.B, name func(i int) []Claim) {
+func (f *fixture) benchPairs(b *testing.B, name func(i int) []lockcmd.Claim) {
 	work := f.worker(b, name)
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -26,31 +28,31 @@ func (f *fixture) benchPairs(b *testing.B, name func(i int) []Claim) {
 // worker applies about the given number of commands and returns the CPU nanoseconds per command.
 type worker func(commands int) float64
 
-func (f *fixture) worker(b *testing.B, name func(i int) []Claim) worker {
-	var sets [batchSets][batchCommands][]Claim
+func (f *fixture) worker(b *testing.B, name func(i int) []lockcmd.Claim) worker {
+	var sets [batchSets][batchCommands][]lockcmd.Claim
 	runtime.GC()
 	for i := range batchSets * batchCommands {
 		sets[i/batchCommands][i%batchCommands] = name(i)
 	}
-	acquires, releases := make([]Acquire, batchCommands), make([]Release, batchCommands)
-	commands := make([]Command, batchCommands)
+	acquires, releases := make([]lockcmd.Acquire, batchCommands), make([]lockcmd.Release, batchCommands)
+	commands := make([]lockcmd.Command, batchCommands)
 	round := 0
 	pair := func() {
-		session := SessionID(round%f.activeSessions + 1)
+		session := lockcmd.SessionID(round%f.activeSessions + 1)
 		for i := range commands {
-			acquires[i] = Acquire{Caller: f.caller(session, batchCommands), Claims: sets[round%batchSets][i]}
+			acquires[i] = lockcmd.Acquire{Caller: f.caller(session, batchCommands), Claims: sets[round%batchSets][i]}
 			commands[i] = &acquires[i]
 		}
 		results := f.apply(commands).Results
 		for i := range commands {
-			if results[i].Outcome != Granted || results[i].Grant.Depth != 1 {
+			if results[i].Outcome != lockcmd.Granted || results[i].Grant.Depth != 1 {
 				b.Fatalf("acquire returned %v", results[i])
 			}
-			releases[i] = Release{Caller: f.caller(session, batchCommands), Grant: results[i].Grant.ID}
+			releases[i] = lockcmd.Release{Caller: f.caller(session, batchCommands), Grant: results[i].Grant.ID}
 			commands[i] = &releases[i]
 		}
 		for _, r := range f.apply(commands).Results {
-			if r.Outcome != Done {
+			if r.Outcome != lockcmd.Done {
 				b.Fatalf("release returned %v", r)
 			}
 		}
@@ -76,7 +78,7 @@ func BenchmarkApplyUncontended(b *testing.B) {
 	}
 }
 
-func freeClaims(i int) []Claim { return []Claim{{Name: freeName(i), Mode: X}} }
+func freeClaims(i int) []lockcmd.Claim { return []lockcmd.Claim{{Name: freeName(i), Mode: lockcmd.X}} }
 
 // freeName returns an unused name among those of newFixtureWithLocks.
 func freeName(i int) string { return fmt.Sprintf("tenants/%d/rows/free-%d", i*7919%1000, i) }
@@ -108,13 +110,13 @@ func benchInterleaved(b *testing.B, tables int, table func() (batch func(*testin
 type clientLoad struct {
 	*fixture
 	names []string
-	held  []GrantID // by worker
-	next  int       // position in the rotation of workers
+	held  []lockcmd.GrantID // by worker
+	next  int               // position in the rotation of workers
 	step  int
 }
 
 func newClientLoad(b *testing.B, sessions, each int) *clientLoad {
-	c := &clientLoad{fixture: newFixture(sessions), held: make([]GrantID, sessions*each), step: 2}
+	c := &clientLoad{fixture: newFixture(sessions), held: make([]lockcmd.GrantID, sessions*each), step: 2}
 	for i := range c.held {
 		c.names = append(c.names, fmt.Sprintf("bench-2q7ahs4k/%d-%d", i%sessions, i/sessions))
 	}
@@ -129,35 +131,35 @@ func newClientLoad(b *testing.B, sessions, each int) *clientLoad {
 func (c *clientLoad) batch(b *testing.B) {
 	const run = 4
 	sessions := len(c.requests) - 1
-	acquires, releases := make([]Acquire, batchCommands), make([]Release, batchCommands)
-	claims, commands := make([]Claim, batchCommands), make([]Command, batchCommands)
+	acquires, releases := make([]lockcmd.Acquire, batchCommands), make([]lockcmd.Release, batchCommands)
+	claims, commands := make([]lockcmd.Claim, batchCommands), make([]lockcmd.Command, batchCommands)
 	var workers [batchCommands]int
 	for i := range commands {
 		client := c.next / run % sessions
 		worker := (c.next/(run*sessions)*run+c.next%run)*sessions + client
 		c.next = (c.next + c.step) % len(c.held)
-		caller := c.caller(SessionID(client+1), 127)
+		caller := c.caller(lockcmd.SessionID(client+1), 127)
 		workers[i] = worker
 		if id := c.held[worker]; id != 0 {
-			releases[i] = Release{Caller: caller, Grant: id}
+			releases[i] = lockcmd.Release{Caller: caller, Grant: id}
 			commands[i] = &releases[i]
 			continue
 		}
-		claims[i] = Claim{Name: c.names[worker], Mode: X}
+		claims[i] = lockcmd.Claim{Name: c.names[worker], Mode: lockcmd.X}
 		owner := strconv.FormatUint(caller.Request, 36)
-		acquires[i] = Acquire{Caller: caller, Owner: owner, Claims: claims[i : i+1], WaitLimit: day}
+		acquires[i] = lockcmd.Acquire{Caller: caller, Owner: owner, Claims: claims[i : i+1], WaitLimit: day}
 		commands[i] = &acquires[i]
 	}
 	for i, r := range c.apply(commands).Results {
-		want := Granted
+		want := lockcmd.Granted
 		if c.held[workers[i]] != 0 {
-			want = Done
+			want = lockcmd.Done
 		}
 		if r.Outcome != want {
 			b.Fatalf("worker %d: unexpected result %v", workers[i], r)
 		}
 		c.held[workers[i]] = r.Grant.ID
-		if want == Done {
+		if want == lockcmd.Done {
 			c.held[workers[i]] = 0
 		}
 	}
@@ -165,15 +167,15 @@ func (c *clientLoad) batch(b *testing.B) {
 
 // queue makes the last session hold the given names and queues one other session on each.
 func (f *fixture) queue(waiters int, name func(i int) string) {
-	var commands []Command
+	var commands []lockcmd.Command
 	for i := range waiters {
-		commands = append(commands, &Acquire{
-			Caller: f.caller(SessionID(len(f.requests)-1), 0), Claims: []Claim{{Name: name(i), Mode: X}},
+		commands = append(commands, &lockcmd.Acquire{
+			Caller: f.caller(lockcmd.SessionID(len(f.requests)-1), 0), Claims: []lockcmd.Claim{{Name: name(i), Mode: lockcmd.X}},
 		})
 	}
 	for i := range waiters {
-		commands = append(commands, &Acquire{
-			Caller: f.caller(SessionID(len(f.requests)-2-i), 0), Claims: []Claim{{Name: name(i), Mode: X}}, WaitLimit: day,
+		commands = append(commands, &lockcmd.Acquire{
+			Caller: f.caller(lockcmd.SessionID(len(f.requests)-2-i), 0), Claims: []lockcmd.Claim{{Name: name(i), Mode: lockcmd.X}}, WaitLimit: day,
 		})
 	}
 	for len(commands) > 0 {
@@ -209,13 +211,13 @@ func BenchmarkMemory(b *testing.B) {
 				runtime.GC()
 				before := heapBytes()
 				f := newFixture(10_000)
-				var commands []Command
+				var commands []lockcmd.Command
 				for at := 0; at < held; {
 					commands = commands[:0]
 					for ; at < held && len(commands) < 1000; at++ {
-						a := &Acquire{
-							Caller: Caller{Session: SessionID(at%10_000 + 1)},
-							Claims: []Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: X}},
+						a := &lockcmd.Acquire{
+							Caller: lockcmd.Caller{Session: lockcmd.SessionID(at%10_000 + 1)},
+							Claims: []lockcmd.Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: lockcmd.X}},
 						}
 						if shape.dedup {
 							a.Caller = f.caller(a.Session, 1000)
@@ -249,29 +251,29 @@ func BenchmarkApplyQueues(b *testing.B) {
 // queueLoad is a set of workers that repeatedly release a lock and queue for it again.
 type queueLoad struct {
 	*fixture
-	holders []Event // grant events of the current holders, oldest first
+	holders []lockcmd.Event // grant events of the current holders, oldest first
 }
 
 func newQueueLoad(sessions, locks, each int) *queueLoad {
 	q := &queueLoad{fixture: newFixture(sessions)}
 	for round := range each {
-		var commands []Command
+		var commands []lockcmd.Command
 		for i := range locks {
-			commands = append(commands, q.newAcquire(SessionID((i+round*7)%sessions+1), fmt.Sprintf("bench-2q7ahs4k/hot-%d", i)))
+			commands = append(commands, q.newAcquire(lockcmd.SessionID((i+round*7)%sessions+1), fmt.Sprintf("bench-2q7ahs4k/hot-%d", i)))
 		}
 		q.collectGrants(q.apply(commands))
 	}
 	return q
 }
 
-func (q *queueLoad) newAcquire(s SessionID, name string) *Acquire {
+func (q *queueLoad) newAcquire(s lockcmd.SessionID, name string) *lockcmd.Acquire {
 	caller := q.caller(s, 400)
-	return &Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []Claim{{Name: name, Mode: X}}, WaitLimit: day}
+	return &lockcmd.Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: day}
 }
 
-func (q *queueLoad) collectGrants(effects Effects) {
+func (q *queueLoad) collectGrants(effects lockcmd.Effects) {
 	for _, e := range effects.Events {
-		if e.Kind == EventGranted || e.Outcome == Granted {
+		if e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted {
 			q.holders = append(q.holders, e)
 		}
 	}
@@ -280,10 +282,10 @@ func (q *queueLoad) collectGrants(effects Effects) {
 // handOff makes the oldest holders release their locks and queue again, in one batch.
 func (q *queueLoad) handOff(b *testing.B) {
 	releasing, held := q.holders[:batchCommands], len(q.holders)
-	slices.SortFunc(releasing, func(a, b Event) int { return int(a.Session) - int(b.Session) })
-	commands := make([]Command, 0, 2*batchCommands)
+	slices.SortFunc(releasing, func(a, b lockcmd.Event) int { return int(a.Session) - int(b.Session) })
+	commands := make([]lockcmd.Command, 0, 2*batchCommands)
 	for _, e := range releasing {
-		commands = append(commands, &Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.newAcquire(e.Session, e.Claims[0].Name))
+		commands = append(commands, &lockcmd.Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.newAcquire(e.Session, e.Claims[0].Name))
 	}
 	q.holders = q.holders[batchCommands:]
 	q.collectGrants(q.apply(commands))

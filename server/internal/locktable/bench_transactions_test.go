@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // BenchmarkApplyTransactions runs transactions that lock three random rows one at a time, or
@@ -59,8 +61,8 @@ type transactions struct {
 }
 
 type transaction struct {
-	wanted []Claim // still to be acquired
-	held   []GrantID
+	wanted []lockcmd.Claim // still to be acquired
+	held   []lockcmd.GrantID
 }
 
 const transactionSessions = 100
@@ -75,25 +77,25 @@ func newTransactions(shape transactionShape) *transactions {
 }
 
 // plan returns the claims of a new transaction.
-func (ts *transactions) plan() (claims []Claim) {
-	mode := func() Mode { return []Mode{S, X}[ts.rng.IntN(2)] }
+func (ts *transactions) plan() (claims []lockcmd.Claim) {
+	mode := func() lockcmd.Mode { return []lockcmd.Mode{lockcmd.S, lockcmd.X}[ts.rng.IntN(2)] }
 	if ts.rng.Float64() < ts.tableShare {
 		if ts.readOnly {
-			return []Claim{{Name: "table", Mode: S}}
+			return []lockcmd.Claim{{Name: "table", Mode: lockcmd.S}}
 		}
-		return []Claim{{Name: "table", Mode: mode()}}
+		return []lockcmd.Claim{{Name: "table", Mode: mode()}}
 	}
 	for range 3 {
-		claims = append(claims, Claim{Name: fmt.Sprint("table/", ts.rng.IntN(ts.rows)), Mode: mode()})
+		claims = append(claims, lockcmd.Claim{Name: fmt.Sprint("table/", ts.rng.IntN(ts.rows)), Mode: mode()})
 	}
 	return claims
 }
 
 // next returns a transaction's next command.
-func (ts *transactions) next(number int) Command {
-	t, session := &ts.all[number], SessionID(number%transactionSessions+1)
+func (ts *transactions) next(number int) lockcmd.Command {
+	t, session := &ts.all[number], lockcmd.SessionID(number%transactionSessions+1)
 	if len(t.wanted) == 0 && len(t.held) > 0 {
-		release := &Release{Caller: ts.caller(session, 1000), Grant: t.held[0]}
+		release := &lockcmd.Release{Caller: ts.caller(session, 1000), Grant: t.held[0]}
 		t.held = t.held[1:]
 		ts.running.push(number)
 		return release
@@ -105,15 +107,15 @@ func (ts *transactions) next(number int) Command {
 	acquire.Priority = ts.rng.Int32N(ts.priorities + 1)
 	t.wanted = t.wanted[1:]
 	if len(t.held) == 0 && ts.combined > 0 && ts.rng.Float64() < ts.combined {
-		all := sortClaims(append(acquire.Claims, t.wanted...))
-		acquire.Claims, t.wanted = slices.CompactFunc(all, func(c, d Claim) bool { return c.Name == d.Name }), nil
+		all := lockcmd.SortClaims(append(acquire.Claims, t.wanted...))
+		acquire.Claims, t.wanted = slices.CompactFunc(all, func(c, d lockcmd.Claim) bool { return c.Name == d.Name }), nil
 	}
 	return acquire
 }
 
 // step runs one command of the next runnable transaction and returns the latency of Apply.
 func (ts *transactions) step() time.Duration {
-	commands := []Command{ts.next(ts.running.pop())}
+	commands := []lockcmd.Command{ts.next(ts.running.pop())}
 	start := time.Now()
 	effects := ts.apply(commands)
 	took := time.Since(start)
@@ -128,11 +130,11 @@ func (ts *transactions) step() time.Duration {
 	}
 }
 
-func (ts *transactions) handleEvent(e *Event) {
-	if e.Kind == EventDeadlock {
+func (ts *transactions) handleEvent(e *lockcmd.Event) {
+	if e.Kind == lockcmd.EventDeadlock {
 		ts.deadlocks++
 	}
-	if e.Kind != EventGranted && e.Kind != EventOutcome {
+	if e.Kind != lockcmd.EventGranted && e.Kind != lockcmd.EventOutcome {
 		return
 	}
 	number, _ := strconv.Atoi(e.Owner)

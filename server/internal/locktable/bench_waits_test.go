@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // BenchmarkApplyHandOff measures a hot lock. Each holder releases it and rejoins the end of the
@@ -16,34 +18,34 @@ func BenchmarkApplyHandOff(b *testing.B) {
 	b.Run("waited-for=10000", func(b *testing.B) { // every wait triggers a deadlock search
 		const waiters = 10_000
 		f := newFixture(waiters)
-		for s := SessionID(1); s <= waiters; s++ {
-			f.mustApply(b, f.acquireX(s, "", fmt.Sprint("own-", s)), Granted)
-			f.mustApply(b, f.acquireX(s, "other", fmt.Sprint("own-", s)), Queued)
+		for s := lockcmd.SessionID(1); s <= waiters; s++ {
+			f.mustApply(b, f.acquireX(s, "", fmt.Sprint("own-", s)), lockcmd.Granted)
+			f.mustApply(b, f.acquireX(s, "other", fmt.Sprint("own-", s)), lockcmd.Queued)
 		}
 		f.handOff(b, waiters)
 	})
 }
 
 func (f *fixture) handOff(b *testing.B, waiters int) {
-	acquire := func(s SessionID) *Acquire {
-		return &Acquire{Caller: f.caller(s, 2), Claims: []Claim{{Name: "hot", Mode: X}}, WaitLimit: day}
+	acquire := func(s lockcmd.SessionID) *lockcmd.Acquire {
+		return &lockcmd.Acquire{Caller: f.caller(s, 2), Claims: []lockcmd.Claim{{Name: "hot", Mode: lockcmd.X}}, WaitLimit: day}
 	}
-	var commands []Command
+	var commands []lockcmd.Command
 	for s := range waiters {
-		commands = append(commands, acquire(SessionID(s+1)))
+		commands = append(commands, acquire(lockcmd.SessionID(s+1)))
 	}
 	at := f.apply(commands).Results[0].Grant
-	holder := SessionID(1)
+	holder := lockcmd.SessionID(1)
 	var times samples
 	b.ReportAllocs()
 	b.ResetTimer()
 	for range b.N {
-		commands = append(commands[:0], &Release{Caller: f.caller(holder, 2), Grant: at.ID}, acquire(holder))
+		commands = append(commands[:0], &lockcmd.Release{Caller: f.caller(holder, 2), Grant: at.ID}, acquire(holder))
 		start := time.Now()
 		effects := f.apply(commands)
 		times = append(times, time.Since(start))
 		for _, e := range effects.Events {
-			if e.Kind == EventOutcome && e.Outcome == Granted {
+			if e.Kind == lockcmd.EventOutcome && e.Outcome == lockcmd.Granted {
 				at, holder = e.Grant, e.Session
 			}
 		}
@@ -73,27 +75,29 @@ func BenchmarkApplyStorm(b *testing.B) {
 // ring makes each of several sessions hold one lock and wait for the next, and then releases them.
 // The waits form a cycle if closed is true.
 func (f *fixture) ring(from, length int, closed bool, times *samples) {
-	name := func(i int) []Claim { return []Claim{{Name: fmt.Sprintf("ring/%d", from+i%length), Mode: X}} }
-	session := func(i int) SessionID { return SessionID(len(f.requests) - 2 - from - i) }
-	var commands []Command
+	name := func(i int) []lockcmd.Claim {
+		return []lockcmd.Claim{{Name: fmt.Sprintf("ring/%d", from+i%length), Mode: lockcmd.X}}
+	}
+	session := func(i int) lockcmd.SessionID { return lockcmd.SessionID(len(f.requests) - 2 - from - i) }
+	var commands []lockcmd.Command
 	for i := range length {
-		commands = append(commands, &Acquire{Caller: f.caller(session(i), 0), Claims: name(i)})
+		commands = append(commands, &lockcmd.Acquire{Caller: f.caller(session(i), 0), Claims: name(i)})
 	}
 	held := slices.Clone(f.apply(commands).Results)
 	for i := range length {
-		acquire := &Acquire{Caller: f.caller(session(i), 0), Claims: name(i + 1), WaitLimit: day}
+		acquire := &lockcmd.Acquire{Caller: f.caller(session(i), 0), Claims: name(i + 1), WaitLimit: day}
 		if !closed {
 			acquire.Owner = "other"
 		}
 		start := time.Now()
-		f.apply([]Command{acquire})
+		f.apply([]lockcmd.Command{acquire})
 		*times = append(*times, time.Since(start))
 	}
 	for i := length - 1; i >= 0; i-- { // each release unblocks the previous session
-		effects := f.apply([]Command{&Release{Caller: f.caller(session(i), 0), Grant: held[i].Grant.ID}})
+		effects := f.apply([]lockcmd.Command{&lockcmd.Release{Caller: f.caller(session(i), 0), Grant: held[i].Grant.ID}})
 		for _, e := range effects.Events {
-			if e.Kind == EventOutcome && e.Outcome == Granted {
-				f.apply([]Command{&Release{Caller: f.caller(e.Session, 0), Grant: e.Grant.ID}})
+			if e.Kind == lockcmd.EventOutcome && e.Outcome == lockcmd.Granted {
+				f.apply([]lockcmd.Command{&lockcmd.Release{Caller: f.caller(e.Session, 0), Grant: e.Grant.ID}})
 			}
 		}
 	}

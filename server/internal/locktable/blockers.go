@@ -1,6 +1,10 @@
 package locktable
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // maxBlockers is the maximum length of Result.Blockers (HF-4.2).
 const maxBlockers = 16
@@ -16,12 +20,12 @@ func (t *Table) setBlockers(r *request) {
 // blockage is a request's queue position, its first maxBlockers blockers, and their total number (HF-4.2).
 type blockage struct {
 	position int
-	blockers []Blocker
+	blockers []lockcmd.Blocker
 	total    int
 }
 
 // blockers is findBlockers for a view, which should limit the sum of blockerScanBound over its calls.
-func (r *request) blockers() (position int, blockers []Blocker, total int) {
+func (r *request) blockers() (position int, blockers []lockcmd.Blocker, total int) {
 	found := blockage{position: 1}
 	r.findBlockers(&found)
 	return found.position, found.blockers, found.total
@@ -31,12 +35,12 @@ func (r *request) blockers() (position int, blockers []Blocker, total int) {
 func (r *request) blockerScanBound() int {
 	n := r.size()
 	if r.isDeferred() {
-		n += MaxDeclaredNames * len(r.ns.declarations.jobs)
+		n += lockcmd.MaxDeclaredNames * len(r.ns.declarations.jobs)
 	}
 	for i := range r.entries {
 		qe := &r.entries[i]
 		if l := qe.lock; qe.isContested() || l.delayed.conflicting(qe.mode) > 0 {
-			n += l.queued + l.holders() + int(l.delayed.conflicting(X))
+			n += l.queued + l.holders() + int(l.delayed.conflicting(lockcmd.X))
 		}
 	}
 	return n
@@ -49,7 +53,7 @@ func (r *request) findBlockers(b *blockage) {
 		b.blockers, b.total = r.suspensionBlockers()
 		return
 	}
-	b.blockers = make([]Blocker, 0, min(r.blockerUpperBound(), maxBlockers))
+	b.blockers = make([]lockcmd.Blocker, 0, min(r.blockerUpperBound(), maxBlockers))
 	for i := range r.entries {
 		qe := &r.entries[i]
 		l := qe.lock
@@ -60,8 +64,8 @@ func (r *request) findBlockers(b *blockage) {
 				break
 			}
 			g := l.ns.t.grantOf(h)
-			b.blockers = append(b.blockers, Blocker{
-				Kind: Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
+			b.blockers = append(b.blockers, lockcmd.Blocker{
+				Kind: lockcmd.Holder, Name: l.name, Mode: h.mode, Session: g.session().id,
 				Owner: g.owner.key, Grant: g.id, Take: l.claimOf(g, h.mode).Take,
 			})
 		}
@@ -120,7 +124,7 @@ func (r *request) blockerUpperBound() int {
 func (qe *queueEntry) eachBlockingHold(remaining int32) iter.Seq[*hold] {
 	return func(yield func(*hold) bool) {
 		l, t := qe.lock, qe.lock.ns.t
-		blocks := func(h *hold) bool { return !compatible[qe.mode][h.mode] && !qe.request.ignores(t.grantOf(h)) }
+		blocks := func(h *hold) bool { return !qe.mode.Compatible(h.mode) && !qe.request.ignores(t.grantOf(h)) }
 		front, back := l.firstHold(), l.holds.Last
 		behind, earliest := int32(0), back // count and first of the matches found from the back
 		for remaining > 0 {
@@ -150,38 +154,38 @@ func (qe *queueEntry) eachBlockingHold(remaining int32) iter.Seq[*hold] {
 // conflictsAheadOfTail counts the waiters that conflict with qe, which must be last in its queue.
 func (qe *queueEntry) conflictsAheadOfTail() int {
 	n := int(qe.lock.waiting.conflicting(qe.mode))
-	if !compatible[qe.mode][qe.mode] {
+	if !qe.mode.Compatible(qe.mode) {
 		n-- // exclude qe itself
 	}
 	for other := range qe.request.owner.entriesAt(qe.lock) {
-		if other != qe && !other.satisfied && !compatible[qe.mode][other.mode] {
+		if other != qe && !other.satisfied && !qe.mode.Compatible(other.mode) {
 			n--
 		}
 	}
 	return n
 }
 
-func (qe *queueEntry) blocker() Blocker {
+func (qe *queueEntry) blocker() lockcmd.Blocker {
 	r := qe.request
-	return Blocker{
-		Kind: WaiterAhead, Name: qe.lock.name, Mode: qe.mode, Session: r.session.id, Owner: r.ownerKey,
+	return lockcmd.Blocker{
+		Kind: lockcmd.WaiterAhead, Name: qe.lock.name, Mode: qe.mode, Session: r.session.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival, Take: qe.take,
 	}
 }
 
 // tombstoneBlockers returns up to maxBlockers tombstones that block the entry, in grant ID order.
-func (qe *queueEntry) tombstoneBlockers() []Blocker {
+func (qe *queueEntry) tombstoneBlockers() []lockcmd.Blocker {
 	if qe.blockingTombstones() == 0 {
 		return nil
 	}
 	l, passes := qe.lock, qe.passesMinHolds()
-	var all []Blocker
+	var all []lockcmd.Blocker
 	for ts := range l.eachTombstone() {
 		l.ns.t.meter.visit(lookupSteps)
 		if len(all) == maxBlockers {
 			break
 		}
-		if b := ts.blocker(l); !compatible[qe.mode][b.Mode] && (!passes || !ts.minHoldOnly) {
+		if b := ts.blocker(l); !qe.mode.Compatible(b.Mode) && (!passes || !ts.minHoldOnly) {
 			all = append(all, b)
 		}
 	}
@@ -189,8 +193,8 @@ func (qe *queueEntry) tombstoneBlockers() []Blocker {
 }
 
 // blocker describes the tombstone as a blocker on one of its locks.
-func (ts *tombstone) blocker(l *lock) Blocker {
-	at, _ := findClaim(ts.claims, l.name)
-	return Blocker{Kind: Tombstone, Name: l.name, Mode: ts.claims[at].Mode, Take: ts.claims[at].Take, Grant: ts.grant,
+func (ts *tombstone) blocker(l *lock) lockcmd.Blocker {
+	at, _ := lockcmd.FindClaim(ts.claims, l.name)
+	return lockcmd.Blocker{Kind: lockcmd.Tombstone, Name: l.name, Mode: ts.claims[at].Mode, Take: ts.claims[at].Take, Grant: ts.grant,
 		Remaining: max(0, ts.deadline-l.ns.t.globals.time)}
 }

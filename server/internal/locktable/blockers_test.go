@@ -4,24 +4,26 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-4.2: the position and total are exact even when the queue is longer than the blocker list and
 // owners have several waits.
 func TestBlockerCountsInLongQueues(t *testing.T) {
 	table := New()
-	commands := []Command{&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: day}}
+	commands := []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "c"}, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day}}
 	for i := range 60 {
-		mode := []Mode{S, X, IX, S, IS}[i%5]
-		commands = append(commands, &Acquire{
-			Caller: Caller{Session: 1, Request: uint64(i + 1)}, Owner: fmt.Sprint(i % 23),
-			Claims: []Claim{{Name: "a/b", Mode: mode}, {Name: "c", Mode: []Mode{X, S}[i%2]}}, WaitLimit: day, Priority: int32(i % 7 / 6),
+		mode := []lockcmd.Mode{lockcmd.S, lockcmd.X, lockcmd.IX, lockcmd.S, lockcmd.IS}[i%5]
+		commands = append(commands, &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: 1, Request: uint64(i + 1)}, Owner: fmt.Sprint(i % 23),
+			Claims: []lockcmd.Claim{{Name: "a/b", Mode: mode}, {Name: "c", Mode: []lockcmd.Mode{lockcmd.X, lockcmd.S}[i%2]}}, WaitLimit: day, Priority: int32(i % 7 / 6),
 		})
 	}
 	queued := 0
 	for at, command := range commands {
-		result := table.Apply(Batch{Index: uint64(at + 1), Version: 1, Commands: []Command{command}}).Results[0]
-		if result.Outcome != Queued {
+		result := table.Apply(lockcmd.Batch{Index: uint64(at + 1), Version: 1, Commands: []lockcmd.Command{command}}).Results[0]
+		if result.Outcome != lockcmd.Queued {
 			continue
 		}
 		queued++
@@ -44,7 +46,7 @@ func (r *request) countBlockersNaively() (position, total int) {
 			continue
 		}
 		for h := range qe.lock.eachHold() {
-			if qe.lock.ns.t.ownerOf(h) != r.owner && !compatible[qe.mode][h.mode] {
+			if qe.lock.ns.t.ownerOf(h) != r.owner && !qe.mode.Compatible(h.mode) {
 				total++
 			}
 		}
@@ -62,15 +64,15 @@ func (r *request) countBlockersNaively() (position, total int) {
 
 // HF-10.5: a follower that skips blockers has the same state and events as the leader.
 func TestSkipBlockersOnlyOmitsBlockers(t *testing.T) {
-	commands := []Command{&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: day}}
+	commands := []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "c"}, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day}}
 	for _, request := range []uint64{1, 2, 3, 3} { // the last is a retry
-		commands = append(commands, &Acquire{
-			Caller: Caller{Session: 1, Request: request}, Owner: fmt.Sprint(request), Claims: []Claim{{Name: "a/b", Mode: X}}, WaitLimit: day,
+		commands = append(commands, &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: 1, Request: request}, Owner: fmt.Sprint(request), Claims: []lockcmd.Claim{{Name: "a/b", Mode: lockcmd.X}}, WaitLimit: day,
 		})
 	}
 	leader, follower := New(), New()
-	want := leader.Apply(Batch{Index: 1, Version: 1, Commands: commands})
-	got := follower.Apply(Batch{Index: 1, Version: 1, Commands: commands, SkipBlockers: true})
+	want := leader.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: commands})
+	got := follower.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: commands, SkipBlockers: true})
 	if last := want.Results[len(commands)-1]; last.Position != 2 || len(last.Blockers) != 2 {
 		t.Errorf("leader's result = %+v, want position 2 and 2 blockers", last)
 	}

@@ -1,34 +1,17 @@
 package locktable
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // maxBlockingScan bounds the holds or waiters of one lock that are examined to describe an event.
 const maxBlockingScan = 32
 
-// Blocking attributes waiting time to a grant, for statistics and history. It is not part of the
-// state, and no locking decision depends on it.
-type Blocking struct {
-	Name     string // the lock on which the conflict occurs
-	Holder   GrantHolder
-	Requests int    // number of requests that waited
-	Time     Millis // sum of the parts of their waits during which the grant was held
-}
-
-// GrantHolder describes a grant and who holds it.
-type GrantHolder struct {
-	Grant           GrantID
-	Claims          []Claim // named claims
-	Principal       string
-	Session         SessionID
-	SessionMetadata string
-	Owner           string
-	Metadata        string
-	Held            Millis // age of the grant
-}
-
-func (g *grant) holder(named []Claim) GrantHolder {
+func (g *grant) holder(named []lockcmd.Claim) lockcmd.GrantHolder {
 	s := g.session()
-	return GrantHolder{
+	return lockcmd.GrantHolder{
 		Grant: g.id, Claims: named, Principal: s.principal, Session: s.id, SessionMetadata: s.metadata,
 		Owner: g.owner.key, Metadata: g.Metadata, Held: g.table().globals.time - g.grantedAt,
 	}
@@ -36,7 +19,7 @@ func (g *grant) holder(named []Claim) GrantHolder {
 
 // blockingGrant returns a grant that blocks r's claim on l, or nil. It examines only the oldest holds
 // and the newest one. r need not be queued any more.
-func (l *lock) blockingGrant(r *request, mode Mode) *grant {
+func (l *lock) blockingGrant(r *request, mode lockcmd.Mode) *grant {
 	if l == nil || l.conflictingHolds(mode) == 0 {
 		return nil
 	}
@@ -44,7 +27,7 @@ func (l *lock) blockingGrant(r *request, mode Mode) *grant {
 	for n, seen := l.firstHold(), 1; n != 0; seen++ {
 		h := t.holds.At(n)
 		t.meter.add(1)
-		if g := t.grantOf(h); !compatible[mode][h.mode] && !r.isRelatedTo(g) {
+		if g := t.grantOf(h); !mode.Compatible(h.mode) && !r.isRelatedTo(g) {
 			return g
 		}
 		n = h.links.Next
@@ -72,16 +55,16 @@ func (r *request) firstBlockingGrant() (*grant, *lock) {
 }
 
 // timeBlockedBy returns the part of r's wait during which g was held.
-func (r *request) timeBlockedBy(g *grant) Millis {
+func (r *request) timeBlockedBy(g *grant) lockcmd.Millis {
 	return g.table().globals.time - max(r.arrivedAt, g.grantedAt)
 }
 
-func (t *Table) newBlocking(r *request, g *grant, l *lock) *Blocking {
-	return &Blocking{Name: l.name, Holder: g.holder(t.allocClaims(g.namedClaims)), Requests: 1, Time: r.timeBlockedBy(g)}
+func (t *Table) newBlocking(r *request, g *grant, l *lock) *lockcmd.Blocking {
+	return &lockcmd.Blocking{Name: l.name, Holder: g.holder(t.allocClaims(g.namedClaims)), Requests: 1, Time: r.timeBlockedBy(g)}
 }
 
 // describeQueued returns Event.Blocking and Event.QueueLength for a request that starts to wait.
-func (t *Table) describeQueued(r *request) (_ *Blocking, queueLength int) {
+func (t *Table) describeQueued(r *request) (_ *lockcmd.Blocking, queueLength int) {
 	if g, l := r.firstBlockingGrant(); g != nil {
 		return t.newBlocking(r, g, l), l.queued
 	}
@@ -94,13 +77,13 @@ func (t *Table) describeQueued(r *request) (_ *Blocking, queueLength int) {
 }
 
 // blockingOfFinished returns Event.Blocking for a request that has left the queue.
-func (t *Table) blockingOfFinished(r *request, outcome Outcome) *Blocking {
-	if outcome == Granted {
+func (t *Table) blockingOfFinished(r *request, outcome lockcmd.Outcome) *lockcmd.Blocking {
+	if outcome == lockcmd.Granted {
 		return nil
 	}
-	t.meter.add(entrySteps * segments(r.named))
-	var buf [8]Claim
-	for _, c := range expandClaims(buf[:0], r.named) {
+	t.meter.add(entrySteps * lockcmd.Segments(r.named))
+	var buf [8]lockcmd.Claim
+	for _, c := range lockcmd.ExpandClaims(buf[:0], r.named) {
 		l := r.session.ns.find(c.Name)
 		if g := cmp.Or(l.blockingGrant(r, c.Mode), l.permitHolder(c.Take)); g != nil {
 			return t.newBlocking(r, g, l)
@@ -111,14 +94,14 @@ func (t *Table) blockingOfFinished(r *request, outcome Outcome) *Blocking {
 
 // blockingOfEnding returns Event.Blocking for a grant that is about to drop its holds. Of several
 // locks with waiters, it reports the one with the most waiting time.
-func (t *Table) blockingOfEnding(g *grant, named []Claim) (worst *Blocking) {
+func (t *Table) blockingOfEnding(g *grant, named []lockcmd.Claim) (worst *lockcmd.Blocking) {
 	if t.waiterCount == 0 {
 		return nil
 	}
 	for h := range g.eachHold() {
 		l := t.lockOf(h)
 		if requests, time := l.waitingFor(g, h.mode); requests > 0 && (worst == nil || time > worst.Time) {
-			worst = &Blocking{Name: l.name, Holder: g.holder(named), Requests: requests, Time: time}
+			worst = &lockcmd.Blocking{Name: l.name, Holder: g.holder(named), Requests: requests, Time: time}
 		}
 	}
 	return worst
@@ -127,15 +110,15 @@ func (t *Table) blockingOfEnding(g *grant, named []Claim) (worst *Blocking) {
 // waitingFor estimates how many requests wait for g's hold on l, and for how long they have done so
 // in total. It scans from the back of the queue until it finds a request that is older than the
 // grant, and assumes that those ahead have waited as long as the last one that it examined.
-func (l *lock) waitingFor(g *grant, held Mode) (requests int, total Millis) {
+func (l *lock) waitingFor(g *grant, held lockcmd.Mode) (requests int, total lockcmd.Millis) {
 	if l.semaphore != nil {
 		requests, total = l.semaphore.waitingFor(g)
 	}
-	for m := range modeCount {
-		if compatible[held][m] {
+	for m := range lockcmd.ModeCount {
+		if held.Compatible(m) {
 			continue
 		}
-		rest, last := int(l.waiting[m]), Millis(0)
+		rest, last := int(l.waiting[m]), lockcmd.Millis(0)
 		for qe, seen := l.lastOf[m], 0; rest > 0 && seen < maxBlockingScan; qe, seen = qe.prevInMode, seen+1 {
 			l.ns.t.meter.add(1)
 			if qe.satisfied {
@@ -151,7 +134,7 @@ func (l *lock) waitingFor(g *grant, held Mode) (requests int, total Millis) {
 				break
 			}
 		}
-		requests, total = requests+rest, total+Millis(rest)*last
+		requests, total = requests+rest, total+lockcmd.Millis(rest)*last
 	}
 	return requests, total
 }

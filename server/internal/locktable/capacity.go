@@ -3,6 +3,7 @@ package locktable
 import (
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -20,34 +21,18 @@ import (
 // share in any case, from a reserve beyond the capacity.
 
 const (
-	// ShareFactor is the number of bytes that a principal may use for each byte that remains free.
-	ShareFactor = 16
-
 	minShares = 64 // size of the reserve, in minimum shares
 
 	// bytesPerReservedResult converts the minimum share to a number of cached results.
 	bytesPerReservedResult = 2 * resultSize
 )
 
-// Capacity limits the sum of the counted bytes of all principals. The zero value is unlimited.
-type Capacity struct {
-	Bytes    uint64
-	MinShare uint64
-}
-
-// MemoryUsage is the input from which the leader derives a Capacity.
-type MemoryUsage struct {
-	Bytes int64 // counted bytes of all principals
-	// Reserved is the part of Bytes that is not allocated yet, but may be at any time without a check.
-	Reserved int64
-}
-
-func (t *Table) setCapacity(c *SetCapacity) {
+func (t *Table) setCapacity(c *lockcmd.SetCapacity) {
 	const maxBytes = 1 << 56 // rules out an overflow
 	if t.isV0() {            // 810b1277 has continued the log
 		t.leaveV0()
 	}
-	t.globals.capacity = Capacity{min(c.Bytes, maxBytes), min(c.MinShare, maxBytes/minShares)}
+	t.globals.capacity = lockcmd.Capacity{Bytes: min(c.Bytes, maxBytes), MinShare: min(c.MinShare, maxBytes/minShares)}
 	t.succeed()
 }
 
@@ -58,20 +43,20 @@ func (t *Table) share(principal *account) int64 {
 	if principal.name == "" { // authentication is disabled, so there are no others
 		return max(0, available)
 	}
-	return max(0, available*ShareFactor/(ShareFactor+1), min(minShare, available+minShares*minShare))
+	return max(0, available*lockcmd.ShareFactor/(lockcmd.ShareFactor+1), min(minShare, available+minShares*minShare))
 }
 
 // exceedsShare reports whether an account would be above its share with need more bytes. Namespaces have no
 // share, because a principal can use any number of them.
 func (t *Table) exceedsShare(a *account, need int64) bool {
-	return t.globals.capacity.Bytes > 0 && a.scope == PrincipalScope && a.Bytes+need > t.share(a)
+	return t.globals.capacity.Bytes > 0 && a.scope == lockcmd.PrincipalScope && a.Bytes+need > t.share(a)
 }
 
 // checkShare rejects the command and returns false if the tenant's principal may not use need more bytes.
 func (t *Table) checkShare(tn *tenant, need int64) bool {
-	if a := tn[PrincipalScope]; need > 0 && t.exceedsShare(a, need) {
-		t.reject(QuotaExceeded)
-		t.result.Namespace, t.result.Quota = tn[NamespaceScope].name, QuotaLimit{PrincipalScope, ResourceMemory, uint64(t.share(a))}
+	if a := tn[lockcmd.PrincipalScope]; need > 0 && t.exceedsShare(a, need) {
+		t.reject(lockcmd.QuotaExceeded)
+		t.result.Namespace, t.result.Quota = tn[lockcmd.NamespaceScope].name, lockcmd.QuotaLimit{Scope: lockcmd.PrincipalScope, Resource: lockcmd.ResourceMemory, Max: uint64(t.share(a))}
 		return false
 	}
 	return true
@@ -89,13 +74,13 @@ func (t *Table) mayRunOutOfBytes() bool {
 
 // actsOnItself reports whether an operator's command targets a session of its own sender, who is not an
 // administrator. Quotas do not hinder operators, but such a sender could otherwise grow without a limit.
-func (t *Table) actsOnItself(c Command, target *session) bool {
+func (t *Table) actsOnItself(c lockcmd.Command, target *session) bool {
 	principal, groups := c.Sender()
 	return !t.isV0() && principal == target.principal && !t.accessOf(principal, groups).AllowsCluster(policy.Admin)
 }
 
 // reasonToStore returns a copy of the reason for a revocation, or "" if the sender has no room for it.
-func (t *Table) reasonToStore(c Command, target *session, reason string) string {
+func (t *Table) reasonToStore(c lockcmd.Command, target *session, reason string) string {
 	for _, a := range &target.tenant {
 		if t.isOutOfBytes(a, int64(len(reason))) && t.actsOnItself(c, target) {
 			return ""
@@ -103,9 +88,6 @@ func (t *Table) reasonToStore(c Command, target *session, reason string) string 
 	}
 	return strings.Clone(reason)
 }
-
-// mayLeaveTombstone reports whether a grant with these options needs a reservation for its tombstone.
-func (o *GrantOptions) mayLeaveTombstone() bool { return o.MinHold > 0 || o.LockDelay > 0 }
 
 // missingReservation returns the bytes that the grant must reserve before it can have a minimum hold.
 func (g *grant) missingReservation() (n int64) {
@@ -130,7 +112,7 @@ func (t *Table) reserve(g *grant, delta int64) {
 // LargestPrincipal returns the principal with the most counted bytes, and whether it has used 99% of its share.
 func (t *Table) LargestPrincipal() (name string, atShare bool) {
 	var largest *account
-	for _, a := range t.accounts[PrincipalScope] {
+	for _, a := range t.accounts[lockcmd.PrincipalScope] {
 		if largest == nil || a.Bytes > largest.Bytes {
 			largest = a
 		}

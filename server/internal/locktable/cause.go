@@ -1,78 +1,21 @@
 package locktable
 
-import "strings"
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 
-// Cause explains a rejection or the outcome Suspended with a code and its arguments. Other packages turn it into a message.
-//
-// A cached result is replicated state, so it must not contain text that the server composes. Builds that
-// word the text differently would have different state hashes (HF-10.7). A Cause is never modified.
-type Cause struct {
-	Code    CauseCode
-	Names   [2]string // lock names
-	Numbers [4]int64
-}
-
-// CauseCode determines the meaning of a Cause's arguments. Its values are stored on disk, so append new
-// ones at the end.
-type CauseCode uint8
-
-const (
-	// For PolicyViolated (HF-28.6). The policy of Names[0] does not allow the duration Numbers[0]. Its limit,
-	// Numbers[1], is a minimum if it exceeds the duration.
-	TTLNotAllowed CauseCode = iota + 1
-	LeaseNotAllowed
-	MaxHoldNotAllowed
-	MinHoldNotAllowed
-	UpgradeNotAllowed // Numbers[1] is the max_hold of a name below Names[0]
-
-	// For LockOrderViolated (HF-29.2). Names and Numbers have the requested and the held lock and their ranks.
-	RankNotAscending
-
-	// For DeclarationViolated (HF-29.5).
-	MixedDeclarations  // the owner or a parent is part of another declaration
-	DeclarationIDInUse // an active declaration has the same ID and other claims
-	DeclaresTooMany    // Numbers has the declared permits of Names[0], and the number in the policy
-	ClaimNotDeclared   // Names[0] is not declared in the mode Numbers[0]
-	PermitsNotDeclared // Numbers has Take and Permits of Names[0] as requested, and then as declared
-
-	// For DeclarationLimit (HF-29.10). Numbers[0] is the limit.
-	TooManyDeclarations
-	TooManyDeclaredMembers
-	TooManyDeclaredWaiters
-
-	// For SelfDeadlock (HF-5.5). Names[0] is an explicit claim of the enclosing grant Numbers[0].
-	WaitsForEnclosing
-
-	// For the outcome Suspended (HF-4.14). Numbers[0] is the cluster time at which to retry, or 0 if that is unknown.
-	SuspendedByFreeze
-	SuspendedByMove
-	SuspendedByGracePeriod // Numbers[1] is the GraceCause, or 0 for a recovery
-	SuspendedByTombstone
-
-	// CauseCodeEnd follows the last code.
-	CauseCodeEnd
-)
-
-func newCause(code CauseCode, name string, numbers ...int64) *Cause {
-	c := &Cause{Code: code, Names: [2]string{strings.Clone(name)}}
-	copy(c.Numbers[:], numbers)
-	return c
-}
-
-func (t *Table) rejectBecause(reason Rejection, cause *Cause) {
+func (t *Table) rejectBecause(reason lockcmd.Rejection, cause *lockcmd.Cause) {
 	t.reject(reason)
 	t.result.Cause = cause
 }
 
-// bytes is the charge for a cached result's cause (HF-16.2). c may be nil.
-func (c *Cause) bytes() int64 {
+// causeBytes is the charge for a cached result's cause (HF-16.2). c may be nil.
+func causeBytes(c *lockcmd.Cause) int64 {
 	if c == nil {
 		return 0
 	}
 	return int64(causeSize + len(c.Names[0]) + len(c.Names[1]))
 }
 
-func (e *encoder) cause(c *Cause) {
+func (e *encoder) cause(c *lockcmd.Cause) {
 	if !e.extension(extCause, c != nil) {
 		return
 	}
@@ -85,9 +28,9 @@ func (e *encoder) cause(c *Cause) {
 	}
 }
 
-func (d *decoder) cause() *Cause {
+func (d *decoder) cause() *lockcmd.Cause {
 	if !d.extension(extCause) {
 		return nil
 	}
-	return &Cause{CauseCode(d.Uint()), [...]string{d.Text(), d.Text()}, [...]int64{d.Int(), d.Int(), d.Int(), d.Int()}}
+	return &lockcmd.Cause{Code: lockcmd.CauseCode(d.Uint()), Names: [...]string{d.Text(), d.Text()}, Numbers: [...]int64{d.Int(), d.Int(), d.Int(), d.Int()}}
 }

@@ -23,7 +23,7 @@ func TestTableComposesNoText(t *testing.T) {
 		allowed = map[string]bool{`"default"`: true, `"system:directory"`: true, `"\xff"`: true, "x.bounds.String": true}
 	)
 	var paths []string
-	for _, pattern := range []string{"*.go", "catalog/*.go"} {
+	for _, pattern := range []string{"*.go", "catalog/*.go", "lockcmd/*.go"} {
 		matches, err := filepath.Glob(pattern)
 		if err != nil || len(matches) == 0 {
 			t.Fatalf("no source files match %s: %v", pattern, err)

@@ -6,13 +6,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Regression tests for commands with quadratic cost, which would stall every node. They limit
 // allocated bytes, which unlike time do not depend on the machine.
 
 // applyWithAllocLimit applies a batch and fails the test if it allocates more than limit bytes.
-func (f *fixture) applyWithAllocLimit(t *testing.T, limit int, commands ...Command) Effects {
+func (f *fixture) applyWithAllocLimit(t *testing.T, limit int, commands ...lockcmd.Command) lockcmd.Effects {
 	t.Helper()
 	before := allocated()
 	effects := f.apply(commands)
@@ -28,22 +30,22 @@ func TestOneRequestCausesManyVictims(t *testing.T) {
 	const rows = 1000
 	for _, wanted := range []string{"a", "b"} {
 		f := newFixture(1)
-		f.mustApply(t, f.acquireX(1, "0500 requester", "a"), Granted)
-		f.mustApply(t, f.acquireX(1, "between", "b"), Granted)
+		f.mustApply(t, f.acquireX(1, "0500 requester", "a"), lockcmd.Granted)
+		f.mustApply(t, f.acquireX(1, "between", "b"), lockcmd.Granted)
 		if wanted == "b" {
-			f.mustApply(t, f.acquireX(1, "between", "a"), Queued)
+			f.mustApply(t, f.acquireX(1, "between", "a"), lockcmd.Queued)
 		}
 		var want, victims []string
 		for i := range rows {
 			want = append(want, fmt.Sprintf("%04d", i))
 			owner := fmt.Sprintf("%04d", i*7%rows)
-			f.mustApply(t, f.acquireX(1, owner, "table/"+owner), Granted)
-			f.mustApply(t, f.acquireIn(S, 1, owner, wanted), Queued)
+			f.mustApply(t, f.acquireX(1, owner, "table/"+owner), lockcmd.Granted)
+			f.mustApply(t, f.acquireIn(lockcmd.S, 1, owner, wanted), lockcmd.Queued)
 		}
 		table := f.acquireX(1, "0500 requester", "table")
 		table.Priority = 1
 		for _, e := range f.applyWithAllocLimit(t, rows*10_000, table).Events {
-			if e.Outcome != DeadlockVictim {
+			if e.Outcome != lockcmd.DeadlockVictim {
 				continue
 			}
 			victims = append(victims, e.Owner)
@@ -63,18 +65,18 @@ func TestOneRequestCausesManyReorders(t *testing.T) {
 	const readers, writers = 200, 1000
 	f := newFixture(1)
 	f.tuning.Steps *= 5 // by default, the request would be aborted after 50 reorders (HF-8.7)
-	f.mustApply(t, f.acquireIn(S, 1, "active", "table/read"), Granted)
-	f.mustApply(t, f.acquireX(1, "writer", "table/written"), Granted)
-	f.mustApply(t, f.acquireX(1, "waiter", "table/read"), Queued)
+	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "active", "table/read"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "writer", "table/written"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "waiter", "table/read"), lockcmd.Queued)
 	for i := range writers {
 		if i%(writers/readers) == 0 {
-			f.mustApply(t, f.acquireIn(S, 1, fmt.Sprint("reader ", i), "table"), Queued)
+			f.mustApply(t, f.acquireIn(lockcmd.S, 1, fmt.Sprint("reader ", i), "table"), lockcmd.Queued)
 		}
-		f.mustApply(t, f.acquireX(1, fmt.Sprint("writer ", i), "table/written"), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint("writer ", i), "table/written"), lockcmd.Queued)
 	}
 	reorders := 0
 	for _, e := range f.applyWithAllocLimit(t, 20_000_000, f.acquireX(1, "active", "table/next")).Events {
-		if e.Kind == EventDeadlock && e.Victim == (Index{}) {
+		if e.Kind == lockcmd.EventDeadlock && e.Victim == (lockcmd.Index{}) {
 			reorders++
 		}
 	}
@@ -87,12 +89,12 @@ func TestOneRequestCausesManyReorders(t *testing.T) {
 func TestCycleOfOwnersWithManyWaits(t *testing.T) {
 	const waits = 300
 	f := newFixture(3)
-	f.mustApply(t, f.acquireX(1, "", "a"), Granted)
-	f.mustApply(t, f.acquireX(3, "", "b"), Granted)
+	f.mustApply(t, f.acquireX(1, "", "a"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(3, "", "b"), lockcmd.Granted)
 	for i := range 2 * waits {
-		f.mustApply(t, f.acquireX(SessionID(2+i/waits), "", "a"), Queued)
+		f.mustApply(t, f.acquireX(lockcmd.SessionID(2+i/waits), "", "a"), lockcmd.Queued)
 	}
-	if got := f.applyWithAllocLimit(t, waits*2000, f.acquireX(2, "", "b")).Results[0]; got.Outcome != DeadlockVictim {
+	if got := f.applyWithAllocLimit(t, waits*2000, f.acquireX(2, "", "b")).Results[0]; got.Outcome != lockcmd.DeadlockVictim {
 		t.Errorf("got %+v, want DeadlockVictim", got)
 	}
 }
@@ -103,12 +105,12 @@ func TestConvertOneOfManyDeepClaims(t *testing.T) {
 	all := f.acquireX(1, "", "")
 	all.Claims = nil
 	for i := range 64 {
-		all.Claims = append(all.Claims, Claim{Name: fmt.Sprint("root/", i, strings.Repeat("/a", 30)), Mode: S})
+		all.Claims = append(all.Claims, lockcmd.Claim{Name: fmt.Sprint("root/", i, strings.Repeat("/a", 30)), Mode: lockcmd.S})
 	}
-	grant := f.mustApply(t, all, Granted).Grant.ID
-	for _, mode := range []Mode{X, S, None} {
-		convert := &Convert{Caller: f.caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
-		if got := f.applyWithAllocLimit(t, 80_000, convert).Results[0]; got.Outcome != Granted {
+	grant := f.mustApply(t, all, lockcmd.Granted).Grant.ID
+	for _, mode := range []lockcmd.Mode{lockcmd.X, lockcmd.S, lockcmd.None} {
+		convert := &lockcmd.Convert{Caller: f.caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
+		if got := f.applyWithAllocLimit(t, 80_000, convert).Results[0]; got.Outcome != lockcmd.Granted {
 			t.Errorf("got %+v, want Granted", got)
 		}
 	}
@@ -120,14 +122,14 @@ func TestConvertOneOfManyDeepClaims(t *testing.T) {
 // HF-2.3a: a batch that leaves a backlog must not visit every namespace.
 func TestBacklogCostIsIndependentOfNamespaces(t *testing.T) {
 	const namespaces = 20_000
-	f := &fixture{Table: NewWithTuning(Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
+	f := &fixture{Table: NewWithTuning(lockcmd.Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
 	for i := range namespaces {
-		f.apply([]Command{&OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
+		f.apply([]lockcmd.Command{&lockcmd.OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
 	}
 	for i := range 10 {
-		f.mustApply(t, &Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{Name: fmt.Sprint(i), Mode: X}}}, Granted)
+		f.mustApply(t, &lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: fmt.Sprint(i), Mode: lockcmd.X}}}, lockcmd.Granted)
 	}
-	f.apply([]Command{&CloseSession{Session: 1}})
+	f.apply([]lockcmd.Command{&lockcmd.CloseSession{Session: 1}})
 	if !f.applyWithAllocLimit(t, namespaces).Backlog {
 		t.Error("backlog is empty")
 	}
@@ -150,37 +152,37 @@ func timed(prepare func(b *testing.B) (step func())) func(*testing.B) {
 func BenchmarkWorstCases(b *testing.B) {
 	b.Run("victims that lose their locks", timed(func(b *testing.B) func() {
 		f := newFixture(1)
-		f.mustApply(b, f.acquireX(1, "requester", "a"), Granted)
+		f.mustApply(b, f.acquireX(1, "requester", "a"), lockcmd.Granted)
 		for i := range 10_000 {
 			owner := strconv.Itoa(i)
-			f.mustApply(b, f.acquireX(1, owner, "table/"+owner), Granted)
-			waits := f.acquireIn(S, 1, owner, "a")
-			waits.OnDeadlock = ReleaseOwner
-			f.mustApply(b, waits, Queued)
+			f.mustApply(b, f.acquireX(1, owner, "table/"+owner), lockcmd.Granted)
+			waits := f.acquireIn(lockcmd.S, 1, owner, "a")
+			waits.OnDeadlock = lockcmd.ReleaseOwner
+			f.mustApply(b, waits, lockcmd.Queued)
 		}
 		table := f.acquireX(1, "requester", "table")
 		table.Priority = 1
-		return func() { f.apply([]Command{table}) }
+		return func() { f.apply([]lockcmd.Command{table}) }
 	}))
 	b.Run("re-entries of a widely held name", func(b *testing.B) { // setup is slow, so the table is reused
 		f := newFixture(101)
 		for i := range 100_000 {
-			f.mustApply(b, f.acquireX(SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), Granted)
+			f.mustApply(b, f.acquireX(lockcmd.SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), lockcmd.Granted)
 		}
-		f.mustApply(b, f.acquireX(1, "", "table/x"), Granted)
-		f.mustApply(b, f.acquireX(1, "", "table/y"), Granted)
+		f.mustApply(b, f.acquireX(1, "", "table/x"), lockcmd.Granted)
+		f.mustApply(b, f.acquireX(1, "", "table/y"), lockcmd.Granted)
 		for b.Loop() {
 			for range 1024 {
-				f.mustApply(b, f.acquireIn(IX, 1, "", "table"), Granted)
+				f.mustApply(b, f.acquireIn(lockcmd.IX, 1, "", "table"), lockcmd.Granted)
 			}
 		}
 	})
 	b.Run("tombstones below one name", timed(func(b *testing.B) func() {
 		f := newFixture(100)
 		for i := range 100_000 {
-			row := f.acquireX(SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
+			row := f.acquireX(lockcmd.SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
 			row.LockDelay = 1000
-			f.mustApply(b, row, Granted)
+			f.mustApply(b, row, lockcmd.Granted)
 		}
 		return func() {
 			for f.index += uint64(day); f.grantCount > 0 || len(f.tombstones) > 0; {

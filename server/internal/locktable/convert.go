@@ -2,11 +2,13 @@ package locktable
 
 import (
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // convert changes the mode of one claim (HF-5.2). A downgrade takes effect immediately, while an
 // upgrade is queued like an acquire.
-func (t *Table) convert(c *Convert) {
+func (t *Table) convert(c *lockcmd.Convert) {
 	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
@@ -21,32 +23,32 @@ func (t *Table) convert(c *Convert) {
 		return
 	}
 	if g.pendingConvert != nil && g.pendingConvert.isQueued() {
-		t.reject(ConversionWaiting)
+		t.reject(lockcmd.ConversionWaiting)
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
 	claim, rejection := g.claimToConvert(c.Name)
-	if rejection == NoRejection && c.Mode == None && len(g.namedClaims(nil)) == 1 {
-		rejection = LastClaim
+	if rejection == lockcmd.NoRejection && c.Mode == lockcmd.None && len(g.namedClaims(nil)) == 1 {
+		rejection = lockcmd.LastClaim
 	}
-	if claim.takesPermits() && c.Mode != None && c.Mode != claim.Mode {
-		rejection = ConvertsPermits
+	if claim.TakesPermits() && c.Mode != lockcmd.None && c.Mode != claim.Mode {
+		rejection = lockcmd.ConvertsPermits
 	}
-	if rejection != NoRejection {
+	if rejection != lockcmd.NoRejection {
 		t.reject(rejection)
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
 	if claim.Mode.Covers(c.Mode) {
-		t.downgrade(s, c, g, Claim{Name: claim.Name, Mode: c.Mode}, claim.Mode == c.Mode, digest)
+		t.downgrade(s, c, g, lockcmd.Claim{Name: claim.Name, Mode: c.Mode}, claim.Mode == c.Mode, digest)
 		return
 	}
 	// The first upgrade allocates the grant's extras.
-	if !t.requireLock(&c.Caller, s.namespace, []Claim{claim}) || g.newToken == 0 && !t.checkShare(&s.tenant, grantSize) {
+	if !t.requireLock(&c.Caller, s.namespace, []lockcmd.Claim{claim}) || g.newToken == 0 && !t.checkShare(&s.tenant, grantSize) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
 	}
-	to := Claim{Name: claim.Name, Mode: c.Mode}
+	to := lockcmd.Claim{Name: claim.Name, Mode: c.Mode}
 	if t.rejectViolation(t.upgradeViolation(s.namespace, claim, to)) {
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
 		return
@@ -56,26 +58,26 @@ func (t *Table) convert(c *Convert) {
 
 // claimToConvert returns the grant's explicit claim on name. The name may be empty if the grant has
 // only one explicit claim.
-func (g *grant) claimToConvert(name string) (Claim, Rejection) {
+func (g *grant) claimToConvert(name string) (lockcmd.Claim, lockcmd.Rejection) {
 	named := g.namedClaims(nil)
 	if name == "" && len(named) == 1 {
-		return named[0], NoRejection
+		return named[0], lockcmd.NoRejection
 	}
 	for _, c := range named {
 		if c.Name == name {
-			return c, NoRejection
+			return c, lockcmd.NoRejection
 		}
 	}
-	return Claim{}, NoSuchClaim
+	return lockcmd.Claim{}, lockcmd.NoSuchClaim
 }
 
 // downgrade weakens or drops a claim. The fencing token does not change.
-func (t *Table) downgrade(s *session, c *Convert, g *grant, to Claim, unchanged bool, digest uint64) {
+func (t *Table) downgrade(s *session, c *lockcmd.Convert, g *grant, to lockcmd.Claim, unchanged bool, digest uint64) {
 	if !unchanged {
 		t.setClaim(g, to)
-		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
-			Request: c.Request, Claims: []Claim{to}, Grant: t.grantInfo(g),
+		t.emit(lockcmd.Event{
+			Kind: lockcmd.EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+			Request: c.Request, Claims: []lockcmd.Claim{to}, Grant: t.grantInfo(g),
 			SessionMetadata: s.metadata, Metadata: g.Metadata,
 		})
 	}
@@ -87,11 +89,11 @@ func (t *Table) downgrade(s *session, c *Convert, g *grant, to Claim, unchanged 
 }
 
 // requestUpgrade grants or queues a conversion to a mode that the claim does not cover.
-func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, digest uint64) {
+func (t *Table) requestUpgrade(s *session, c *lockcmd.Convert, g *grant, to lockcmd.Claim, digest uint64) {
 	o := g.owner
 	r := &request{
 		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
-		ownerKey: o.key, named: []Claim{to}, converts: g.id, deadline: t.globals.time + c.WaitLimit,
+		ownerKey: o.key, named: []lockcmd.Claim{to}, converts: g.id, deadline: t.globals.time + c.WaitLimit,
 		priority: c.Priority, pureConversion: true, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
 		nesting: t.conversionNesting(g, c.Parents), ns: s.ns, owner: o, grant: g,
 	}
@@ -110,9 +112,9 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 		t.upgrade(g, to)
 		t.setGranted(g)
 		t.recordResult(s, &c.Caller, digest, dedupWaitable)
-		t.emit(Event{
-			Kind: EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
-			Request: c.Request, Claims: []Claim{to}, Grant: t.grantInfo(g),
+		t.emit(lockcmd.Event{
+			Kind: lockcmd.EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+			Request: c.Request, Claims: []lockcmd.Claim{to}, Grant: t.grantInfo(g),
 			SessionMetadata: s.metadata, Metadata: g.Metadata,
 		})
 	})
@@ -120,8 +122,8 @@ func (t *Table) requestUpgrade(s *session, c *Convert, g *grant, to Claim, diges
 
 // upgradeClaims returns the claims that an upgrade must wait for: each name on which the grant's
 // mode changes, with its new mode.
-func (g *grant) upgradeClaims(to Claim) []Claim {
-	var changed []Claim
+func (g *grant) upgradeClaims(to lockcmd.Claim) []lockcmd.Claim {
+	var changed []lockcmd.Claim
 	path := g.pathAfterConvert(to)
 	for h := range g.eachHold() {
 		if len(path) > 0 && g.table().lockOf(h).name == path[0].Name {
@@ -136,8 +138,8 @@ func (g *grant) upgradeClaims(to Claim) []Claim {
 
 // pathAfterConvert returns the modes that the grant would hold on to.Name and its ancestors after
 // the conversion. The mode is None where the hold would be dropped.
-func (g *grant) pathAfterConvert(to Claim) []Claim {
-	path := expandClaims(nil, []Claim{to})
+func (g *grant) pathAfterConvert(to lockcmd.Claim) []lockcmd.Claim {
+	path := lockcmd.ExpandClaims(nil, []lockcmd.Claim{to})
 	for _, c := range g.namedClaims(nil) {
 		g.table().meter.add(len(path))
 		if c.Name == to.Name {
@@ -156,7 +158,7 @@ func (g *grant) pathAfterConvert(to Claim) []Claim {
 }
 
 // upgrade applies a granted upgrade and issues a new fencing token (HF-6.1).
-func (t *Table) upgrade(g *grant, to Claim) {
+func (t *Table) upgrade(g *grant, to lockcmd.Claim) {
 	t.setClaim(g, to)
 	g.mutableExtras().newToken = t.nextToken()
 	t.wakeForMinHolds(g)
@@ -164,7 +166,7 @@ func (t *Table) upgrade(g *grant, to Claim) {
 
 // setClaim changes one named claim and updates the holds on its ancestors. The next event must be
 // the one that reports the conversion.
-func (t *Table) setClaim(g *grant, to Claim) {
+func (t *Table) setClaim(g *grant, to lockcmd.Claim) {
 	t.converted = new(g.holdRecord())
 	t.unindexGrant(g)
 	defer t.indexGrant(g)
@@ -191,7 +193,7 @@ func (t *Table) setClaim(g *grant, to Claim) {
 		}
 		switch mode {
 		case h.mode:
-		case None:
+		case lockcmd.None:
 			*end = h.next
 			delete(g.holdsByName, t.lockOf(h).name)
 			t.dropHold(n, h, g.owner)

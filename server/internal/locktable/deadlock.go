@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Deadlock detection and resolution (HF-8).
@@ -224,14 +225,14 @@ func (r *request) isPreferredVictim(s *request) bool {
 	if r.priority != s.priority {
 		return r.priority < s.priority
 	}
-	return s.arrival.before(r.arrival)
+	return s.arrival.Before(r.arrival)
 }
 
 // cycleSteps describes up to maxCycleSteps edges for results and reports.
-func cycleSteps(edges []cycleEdge) []CycleStep {
-	steps := make([]CycleStep, min(len(edges), maxCycleSteps))
+func cycleSteps(edges []cycleEdge) []lockcmd.CycleStep {
+	steps := make([]lockcmd.CycleStep, min(len(edges), maxCycleSteps))
 	for i, b := range edges[:len(steps)] {
-		steps[i] = CycleStep{
+		steps[i] = lockcmd.CycleStep{
 			Session: b.session.id, Owner: b.owner.key, Request: b.id, Arrival: b.arrival,
 			Name: b.entry.lock.name, Mode: b.entry.mode,
 		}
@@ -240,7 +241,7 @@ func cycleSteps(edges []cycleEdge) []CycleStep {
 }
 
 // abortVictim breaks a cycle by aborting exactly one of its requests (HF-8.3, HF-8.4).
-func (t *Table) abortVictim(edges []cycleEdge, steps []CycleStep) {
+func (t *Table) abortVictim(edges []cycleEdge, steps []lockcmd.CycleStep) {
 	victim := edges[0].request
 	for _, b := range edges {
 		if b.isPreferredVictim(victim) {
@@ -252,16 +253,16 @@ func (t *Table) abortVictim(edges []cycleEdge, steps []CycleStep) {
 
 // abortRequest gives a deadlock victim its outcome and applies its deadlock action (HF-8.4). steps is
 // nil if the search was interrupted.
-func (t *Table) abortRequest(victim *request, steps []CycleStep) {
-	ended := SearchLimit
+func (t *Table) abortRequest(victim *request, steps []lockcmd.CycleStep) {
+	ended := lockcmd.SearchLimit
 	if steps != nil {
-		ended = NotEnded
+		ended = lockcmd.NotEnded
 		t.reportDeadlock(victim.ns, steps, victim.arrival)
 	}
 	o := victim.owner
-	t.abortWait(victim, DeadlockVictim, ended, "")
-	t.finishWait(victim, Result{Outcome: DeadlockVictim, Ended: ended, Cycle: steps})
-	if victim.onDeadlock == ReleaseOwner {
+	t.abortWait(victim, lockcmd.DeadlockVictim, ended, "")
+	t.finishWait(victim, lockcmd.Result{Outcome: lockcmd.DeadlockVictim, Ended: ended, Cycle: steps})
+	if victim.onDeadlock == lockcmd.ReleaseOwner {
 		t.releaseOwner(o)
 		t.releaseParents(victim)
 	}
@@ -271,7 +272,7 @@ func (t *Table) abortRequest(victim *request, steps []CycleStep) {
 // (HF-8.4).
 func (t *Table) releaseOwner(o *owner) {
 	for _, r := range slices.Clone(o.requests) {
-		t.abortWait(r, Cancelled, VictimReleased, "")
+		t.abortWait(r, lockcmd.Cancelled, lockcmd.VictimReleased, "")
 		t.finishAborted(r)
 	}
 	for g := range o.eachGrant() {
@@ -281,7 +282,7 @@ func (t *Table) releaseOwner(o *owner) {
 			return
 		}
 		if !g.isEnding() {
-			t.scheduleEnd(g, VictimReleased, "")
+			t.scheduleEnd(g, lockcmd.VictimReleased, "")
 		}
 	}
 }
@@ -303,7 +304,7 @@ func (t *Table) nextGrantOfOwner(item *backlogItem) *grant {
 }
 
 // reportDeadlock stores a report of a resolved deadlock and emits its event (HF-8.5).
-func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
+func (t *Table) reportDeadlock(ns *namespace, steps []lockcmd.CycleStep, victim lockcmd.Index) {
 	d := &deadlockReport{namespace: ns.name, at: t.at, time: t.globals.time, cycle: steps, victim: victim}
 	if t.reports.len() > 0 {
 		d.seq = t.reports.all()[t.reports.len()-1].seq + 1
@@ -317,13 +318,13 @@ func (t *Table) reportDeadlock(ns *namespace, steps []CycleStep, victim Index) {
 		t.reportBytes -= oldest.bytes()
 		t.store.drop(oldest)
 	}
-	t.emit(Event{Kind: EventDeadlock, Namespace: ns.name, Cycle: steps, Victim: victim})
+	t.emit(lockcmd.Event{Kind: lockcmd.EventDeadlock, Namespace: ns.name, Cycle: steps, Victim: victim})
 }
 
 // reportToDiscard returns the position of the oldest report of the namespace that uses most of the exceeded limit, so
 // that one team's deadlocks do not displace those of the others. It never selects the newest, which has the highest seq.
 func (t *Table) reportToDiscard() (at int) {
-	if t.batchVersion < version3 {
+	if t.batchVersion < lockcmd.Version3 {
 		return 0
 	}
 	all, used := t.reports.all(), map[string]int{}

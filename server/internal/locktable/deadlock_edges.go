@@ -1,6 +1,10 @@
 package locktable
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // waitForGraph implements [waitgraph.Graph] by reading edges from the lock queues (HF-8.1). It
 // keeps a cursor for each lock and mode, so one search visits a queue entry at most once and never
@@ -16,14 +20,14 @@ type waitForGraph struct {
 // lockScan is the current search's state for one lock.
 type lockScan struct {
 	*contention
-	unvisited      [modeCount]*queueEntry     // first unvisited entry in each mode
-	prunedUpTo     *queueEntry                // entries ahead of this one need no visit
-	holdersVisited [modeCount]bool            // the holders that conflict with the mode were visited
-	pending        *[modeCount]pendingHolders // see visitNested
+	unvisited      [lockcmd.ModeCount]*queueEntry     // first unvisited entry in each mode
+	prunedUpTo     *queueEntry                        // entries ahead of this one need no visit
+	holdersVisited [lockcmd.ModeCount]bool            // the holders that conflict with the mode were visited
+	pending        *[lockcmd.ModeCount]pendingHolders // see visitNested
 
-	targetGen   uint64                 // the target set that the fields below describe
-	firstTarget [modeCount]*queueEntry // first entry in each mode that belongs to a target
-	targetCover Mode                   // join of the modes in which targets hold the lock
+	targetGen   uint64                         // the target set that the fields below describe
+	firstTarget [lockcmd.ModeCount]*queueEntry // first entry in each mode that belongs to a target
+	targetCover lockcmd.Mode                   // join of the modes in which targets hold the lock
 
 	targetParents [][]*grant // the targets' parents that hold the lock, by mode; nil if there are none
 }
@@ -38,7 +42,7 @@ func (wg *waitForGraph) scanOf(l *lock) *lockScan {
 	}
 	scan := &wg.scans[l.scanPos-1]
 	if scan.targetGen != wg.targetGen {
-		scan.targetGen, scan.firstTarget, scan.targetCover = wg.targetGen, [modeCount]*queueEntry{}, wg.targetCover(l)
+		scan.targetGen, scan.firstTarget, scan.targetCover = wg.targetGen, [lockcmd.ModeCount]*queueEntry{}, wg.targetCover(l)
 		scan.targetParents = nil
 	}
 	return scan
@@ -46,7 +50,7 @@ func (wg *waitForGraph) scanOf(l *lock) *lockScan {
 
 // targetCover returns the join of the targets' modes on l. It scans the targets or the holders,
 // whichever are fewer.
-func (wg *waitForGraph) targetCover(l *lock) (cover Mode) {
+func (wg *waitForGraph) targetCover(l *lock) (cover lockcmd.Mode) {
 	if len(wg.targets) < l.holders() {
 		wg.t.meter.visit(lookupSteps * len(wg.targets))
 		for _, o := range wg.targets {
@@ -90,7 +94,7 @@ func (wg *waitForGraph) HasEdgeToTarget(o *owner) bool {
 			return true
 		}
 		for m, other := range scan.firstTarget {
-			if other != nil && !qe.satisfied && !compatible[qe.mode][m] && other.isAheadOf(qe) {
+			if other != nil && !qe.satisfied && !qe.mode.Compatible(lockcmd.Mode(m)) && other.isAheadOf(qe) {
 				return true
 			}
 		}
@@ -100,11 +104,11 @@ func (wg *waitForGraph) HasEdgeToTarget(o *owner) bool {
 
 // hasHardEdgeToTarget reports whether the entry has a hard edge to one of the search's targets.
 func (wg *waitForGraph) hasHardEdgeToTarget(qe *queueEntry, scan *lockScan) bool {
-	if !compatible[qe.mode][scan.targetCover] && (qe.request.entered == nil || slices.ContainsFunc(wg.targets, qe.waitsForHolder)) {
+	if !qe.mode.Compatible(scan.targetCover) && (qe.request.entered == nil || slices.ContainsFunc(wg.targets, qe.waitsForHolder)) {
 		return true
 	}
 	for m, parents := range scan.targetParents {
-		if !compatible[qe.mode][m] && slices.ContainsFunc(parents, qe.isBlockedBy) {
+		if !qe.mode.Compatible(lockcmd.Mode(m)) && slices.ContainsFunc(parents, qe.isBlockedBy) {
 			return true
 		}
 	}
@@ -143,9 +147,9 @@ func (wg *waitForGraph) Compare(o, other *owner) int {
 // visited on that lock. See mayReach.
 func (wg *waitForGraph) excludeSuccessors(qe *queueEntry) {
 	scan := wg.scanOf(qe.lock)
-	for m := range modeCount {
+	for m := range lockcmd.ModeCount {
 		scan.holdersVisited[m] = qe.mode.Covers(m)
-		if !compatible[qe.mode][m] {
+		if !qe.mode.Compatible(m) {
 			_, scan.unvisited[m] = qe.neighborsInMode(m)
 		}
 	}
@@ -163,7 +167,7 @@ func (scan *lockScan) visitWaitersAhead(qe *queueEntry, visit func(*owner)) {
 		return
 	}
 	for m, other := range slices.Backward(scan.unvisited[:]) {
-		if other == nil || compatible[qe.mode][m] {
+		if other == nil || qe.mode.Compatible(lockcmd.Mode(m)) {
 			continue
 		}
 		if scan.prunedUpTo != nil && other.isAheadOf(scan.prunedUpTo) {
@@ -194,23 +198,25 @@ func (o *owner) contestedEntries(yield func(*queueEntry) bool) {
 // isContested returns false only if no edge starts or ends at the entry. That is typical for
 // intention claims on ancestors.
 func (qe *queueEntry) isContested() bool {
-	return (!qe.satisfied || qe.lock.overlapped) && (qe.mode == X || qe.lock.isContested(qe.mode))
+	return (!qe.satisfied || qe.lock.overlapped) && (qe.mode == lockcmd.X || qe.lock.isContested(qe.mode))
 }
 
 // isContested reports whether any holder or waiter conflicts with m.
-func (l *lock) isContested(m Mode) bool { return l.waiting.conflicting(m)+l.owners.conflicting(m) > 0 }
+func (l *lock) isContested(m lockcmd.Mode) bool {
+	return l.waiting.conflicting(m)+l.owners.conflicting(m) > 0
+}
 
 // visitWaitingHolders visits the holders other than o that conflict with mode and are waiting
 // themselves. No other holder can be on a cycle. It scans the holders or namespace.branching, which
 // includes every owner that both holds and waits, whichever is shorter.
-func (l *lock) visitWaitingHolders(mode Mode, o *owner, visit func(*owner)) {
+func (l *lock) visitWaitingHolders(mode lockcmd.Mode, o *owner, visit func(*owner)) {
 	if l.owners.conflicting(mode) == 0 {
 		return
 	}
 	if l.holders() > setOf(l.ns.branching).Len() {
 		setOf(l.ns.branching).Scan(func(w *owner) bool {
 			l.ns.t.meter.visit(lookupSteps)
-			if w != o && !compatible[mode][l.coverOf(w)] {
+			if w != o && !mode.Compatible(l.coverOf(w)) {
 				visit(w)
 			}
 			return true
@@ -219,7 +225,7 @@ func (l *lock) visitWaitingHolders(mode Mode, o *owner, visit func(*owner)) {
 	}
 	for h := range l.eachHold() {
 		l.ns.t.meter.visit(lookupSteps)
-		if w := l.ns.t.ownerOf(h); w != o && len(w.requests) > 0 && !compatible[mode][l.coverOf(w)] {
+		if w := l.ns.t.ownerOf(h); w != o && len(w.requests) > 0 && !mode.Compatible(l.coverOf(w)) {
 			visit(w)
 		}
 	}

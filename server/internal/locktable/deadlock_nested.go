@@ -1,6 +1,10 @@
 package locktable
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // Hard edges of the wait-for graph in a namespace with nested grants (HF-8.1).
 //
@@ -24,7 +28,7 @@ func (t *Table) planForEnclosing(ns *namespace) func() {
 	for _, o := range ns.suspects {
 		for _, r := range o.requests {
 			t.meter.visit(1)
-			if len(r.entered) == len(r.parents) || first.request != nil && first.arrival.before(r.arrival) {
+			if len(r.entered) == len(r.parents) || first.request != nil && first.arrival.Before(r.arrival) {
 				continue
 			}
 			if qe := r.entryBlockedByParent(); qe != nil {
@@ -58,14 +62,14 @@ func (r *request) entryBlockedByParent() *queueEntry {
 // isBlockedBy reports whether the entry has to wait for a live grant.
 func (qe *queueEntry) isBlockedBy(g *grant) bool {
 	qe.lock.ns.t.meter.visit(1)
-	return !qe.request.ignores(g) && !compatible[qe.mode][g.modeOn(qe.lock.name)]
+	return !qe.request.ignores(g) && !qe.mode.Compatible(g.modeOn(qe.lock.name))
 }
 
 // waitsForHolder reports whether another owner has a live grant that blocks the entry.
 func (qe *queueEntry) waitsForHolder(o *owner) bool {
 	l := qe.lock
 	l.ns.t.meter.visit(lookupSteps)
-	if compatible[qe.mode][l.coverOf(o)] {
+	if qe.mode.Compatible(l.coverOf(o)) {
 		return false
 	}
 	conflicts := int32(1)
@@ -103,7 +107,7 @@ func (qe *queueEntry) hasHardEdgeTo(o *owner) bool {
 // the lock's holders or the namespace's parents, whichever are fewer.
 func (l *lock) parentsOfWaiters() (parents []*grant) {
 	ns := l.ns
-	var ids []GrantID
+	var ids []lockcmd.GrantID
 	if len(ns.children) < l.holders() {
 		ns.t.meter.visit(entrySteps * len(ns.children))
 		for id := range ns.children {
@@ -116,7 +120,7 @@ func (l *lock) parentsOfWaiters() (parents []*grant) {
 		}
 	}
 	for g := range ns.t.liveGrants(ids) {
-		if ns.children[g.id] != nil && g.modeOn(l.name) != None {
+		if ns.children[g.id] != nil && g.modeOn(l.name) != lockcmd.None {
 			parents = append(parents, g)
 		}
 	}
@@ -128,7 +132,7 @@ func (wg *waitForGraph) markTargetParents(targets []*owner) {
 	if len(targets) == 0 || len(targets[0].session.ns.children) == 0 {
 		return
 	}
-	var ids []GrantID
+	var ids []lockcmd.GrantID
 	for _, o := range targets {
 		for _, r := range o.requests {
 			wg.t.meter.visit(1 + lookupSteps*len(r.parents))
@@ -142,7 +146,7 @@ func (wg *waitForGraph) markTargetParents(targets []*owner) {
 			if l := t.lockOf(h); l.queued > 0 {
 				scan := wg.scanOf(l)
 				if scan.targetParents == nil {
-					scan.targetParents = make([][]*grant, modeCount)
+					scan.targetParents = make([][]*grant, lockcmd.ModeCount)
 				}
 				scan.targetParents[h.mode] = append(scan.targetParents[h.mode], g)
 			}
@@ -157,14 +161,14 @@ func (scan *lockScan) visitNested(qe *queueEntry, visit func(*owner)) {
 		return
 	}
 	if scan.pending == nil {
-		scan.pending = new([modeCount]pendingHolders)
+		scan.pending = new([lockcmd.ModeCount]pendingHolders)
 	}
 	l, pending := qe.lock, &scan.pending[qe.mode]
 	if !scan.holdersVisited[qe.mode] {
 		scan.holdersVisited[qe.mode] = true
 		l.visitWaitingHolders(qe.mode, nil, func(o *owner) { pending.owners = append(pending.owners, o) })
 		pending.parents = slices.DeleteFunc(l.parentsOfWaiters(), func(g *grant) bool {
-			return compatible[qe.mode][g.modeOn(l.name)]
+			return qe.mode.Compatible(g.modeOn(l.name))
 		})
 	}
 	pending.owners = slices.DeleteFunc(pending.owners, func(o *owner) bool {
@@ -211,8 +215,8 @@ func (r *request) duplicatesSibling() bool {
 	}
 	for i := range r.entries {
 		qe := &r.entries[i]
-		for m := range modeCount {
-			if compatible[qe.mode][m] {
+		for m := range lockcmd.ModeCount {
+			if qe.mode.Compatible(m) {
 				continue
 			}
 			ahead, _ := qe.neighborsInMode(m)

@@ -3,6 +3,8 @@ package locktable
 import (
 	"slices"
 	"sort"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Deadlocks that involve permits (HF-27.6, HF-27.7).
@@ -89,7 +91,7 @@ func chooseVictim(deadlocked []*request) (victim *request, set []*request) {
 	samePriority := deadlocked[0].priority == deadlocked[len(deadlocked)-1].priority // then both orders agree
 	for n, rest := 0, deadlocked; len(rest) > 0; n++ {
 		if n == maxPriorityVictims || samePriority {
-			sort.Slice(deadlocked, func(i, j int) bool { return deadlocked[i].arrival.before(deadlocked[j].arrival) })
+			sort.Slice(deadlocked, func(i, j int) bool { return deadlocked[i].arrival.Before(deadlocked[j].arrival) })
 			set = shortestDeadlockedPrefix(deadlocked)
 			break
 		}
@@ -233,18 +235,18 @@ func (t *Table) moveAhead(moved []*request, target *request) {
 }
 
 // claimSet is the join of the claims of several waiters.
-type claimSet map[*lock]Claim
+type claimSet map[*lock]lockcmd.Claim
 
 func (s claimSet) add(r *request) {
 	for i := range r.entries {
 		qe := &r.entries[i]
-		s[qe.lock] = Claim{Mode: s[qe.lock].Mode.Join(qe.mode), Take: max(s[qe.lock].Take, qe.take)}
+		s[qe.lock] = lockcmd.Claim{Mode: s[qe.lock].Mode.Join(qe.mode), Take: max(s[qe.lock].Take, qe.take)}
 	}
 }
 
 // competesWith reports whether r claims an incompatible mode or the same permits.
 func (s claimSet) competesWith(r *request) bool {
 	return slices.ContainsFunc(r.entries, func(qe queueEntry) bool {
-		return !compatible[qe.mode][s[qe.lock].Mode] || qe.take > 0 && s[qe.lock].Take > 0
+		return !qe.mode.Compatible(s[qe.lock].Mode) || qe.take > 0 && s[qe.lock].Take > 0
 	})
 }

@@ -1,6 +1,10 @@
 package locktable
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // A reduction visits every waiter that the suspects can reach, so it runs only if a suspect may be on a cycle that
 // passes through a semaphore. The test follows names instead of individual waiters. Like canSkipQueue,
@@ -110,9 +114,9 @@ func (s *permitSearch) followRequest(r *request) {
 			continue
 		}
 		s.followLock(qe.lock, r)
-		ancestors(qe.lock.name, func(name string) {
+		lockcmd.Ancestors(qe.lock.name, func(name string) {
 			r.ns.t.meter.visit(lookupSteps)
-			if l := r.ns.find(name); l.isContested(IX) {
+			if l := r.ns.find(name); l.isContested(lockcmd.IX) {
 				s.followLock(l, r)
 			}
 		})
@@ -129,7 +133,7 @@ func (s *permitSearch) followLock(l *lock, r *request) {
 		return
 	}
 	s.locks[l], s.permits = true, s.permits || l.hasPermitWaiters()
-	l.visitWaitingHolders(X, nil, s.addHolder)
+	l.visitWaitingHolders(lockcmd.X, nil, s.addHolder)
 	for _, g := range l.parentsOfWaiters() {
 		for child := range l.ns.childrenOf(g.id) {
 			s.addHolder(child.owner)

@@ -6,22 +6,24 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var permitScenarios = flag.Int("permit-scenarios", 5000, "number of scenarios in TestPermitDeadlocksRandom")
 
-func permitsOf(name string, take, permits uint32) Claim {
-	return Claim{Name: name, Mode: IX, Permits: permits, Take: take}
+func permitsOf(name string, take, permits uint32) lockcmd.Claim {
+	return lockcmd.Claim{Name: name, Mode: lockcmd.IX, Permits: permits, Take: take}
 }
 
 // observedRequest is an acquire as its client sees it.
 type observedRequest struct {
-	*Acquire
-	grant GrantID // 0 while it waits
+	*lockcmd.Acquire
+	grant lockcmd.GrantID // 0 while it waits
 }
 
 func (r observedRequest) isNestedIn(parent observedRequest) bool {
-	return slices.Contains(r.Parents, GrantRef{Grant: parent.grant})
+	return slices.Contains(r.Parents, lockcmd.GrantRef{Grant: parent.grant})
 }
 
 // schedules searches all orders in which requests can be granted and released. It knows nothing about
@@ -62,13 +64,13 @@ func (s schedules) search(waiting, held uint) bool {
 }
 
 func (s schedules) mayGrant(r observedRequest, held uint) bool {
-	for _, want := range expandClaims(nil, r.Claims) {
+	for _, want := range lockcmd.ExpandClaims(nil, r.Claims) {
 		taken := want.Take
 		for i, holder := range s.requests {
 			if held&(1<<i) == 0 {
 				continue
 			}
-			for _, has := range expandClaims(nil, holder.Claims) {
+			for _, has := range lockcmd.ExpandClaims(nil, holder.Claims) {
 				if has.Name != want.Name {
 					continue
 				}
@@ -97,8 +99,8 @@ func (s schedules) mayRelease(holder observedRequest, waiting uint) bool {
 type permitOracle struct {
 	*fixture
 	t        *testing.T
-	requests []observedRequest // waiting or held
-	log      []*Acquire        // of the current scenario
+	requests []observedRequest  // waiting or held
+	log      []*lockcmd.Acquire // of the current scenario
 	victims  int
 	multiple int // commands with several victims
 }
@@ -110,7 +112,7 @@ func (o *permitOracle) fail(problem string) {
 	o.t.Fatal(problem)
 }
 
-func (o *permitOracle) acquire(c *Acquire) {
+func (o *permitOracle) acquire(c *lockcmd.Acquire) {
 	c.Caller, c.WaitLimit, c.NoReentry = o.caller(1, 0), day, true // one grant per request
 	o.requests, o.log = append(o.requests, observedRequest{Acquire: c}), append(o.log, c)
 	o.run(c)
@@ -118,24 +120,24 @@ func (o *permitOracle) acquire(c *Acquire) {
 
 // run applies a command and returns its number of victims. No victim of a deadlock over permits may be
 // needless: there must be no schedule that completes it together with the requests that survive.
-func (o *permitOracle) run(c Command) int {
+func (o *permitOracle) run(c lockcmd.Command) int {
 	var victims []uint64
 	states := map[uint64][]observedRequest{} // just before each victim was aborted
-	effects := o.apply([]Command{c})
-	if effects.Results[0].Outcome == Held && len(effects.Events) == 0 {
+	effects := o.apply([]lockcmd.Command{c})
+	if effects.Results[0].Outcome == lockcmd.Held && len(effects.Events) == 0 {
 		o.requests = o.requests[:len(o.requests)-1]
 	}
 	for _, e := range effects.Events {
 		i := slices.IndexFunc(o.requests, func(r observedRequest) bool { return r.Request == e.Request })
 		switch {
-		case e.Outcome == DeadlockVictim:
-			if slices.ContainsFunc(e.Cycle, func(s CycleStep) bool { return s.Name[0] == 's' }) {
+		case e.Outcome == lockcmd.DeadlockVictim:
+			if slices.ContainsFunc(e.Cycle, func(s lockcmd.CycleStep) bool { return s.Name[0] == 's' }) {
 				states[e.Request] = slices.Clone(o.requests)
 			}
 			victims, o.requests = append(victims, e.Request), slices.Delete(o.requests, i, i+1)
-		case e.Outcome == Held:
+		case e.Outcome == lockcmd.Held:
 			o.requests = slices.Delete(o.requests, i, i+1)
-		case e.Kind == EventGranted || e.Outcome == Granted:
+		case e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted:
 			if !(schedules{requests: o.requests}).mayGrant(o.requests[i], ^waitingSet(o.requests)) {
 				o.fail(fmt.Sprintf("request %d was granted in spite of the holders", e.Request))
 			}
@@ -161,7 +163,7 @@ func (o *permitOracle) release(start int) {
 		i := (start + n) % len(o.requests)
 		if r := o.requests[i]; r.grant != 0 && (schedules{requests: o.requests}).mayRelease(r, waitingSet(o.requests)) {
 			o.requests = slices.Delete(o.requests, i, i+1)
-			if o.run(&Release{Caller: o.caller(1, 0), Grant: r.grant}) > 0 {
+			if o.run(&lockcmd.Release{Caller: o.caller(1, 0), Grant: r.grant}) > 0 {
 				o.fail("a deadlock was found late")
 			}
 			return
@@ -181,10 +183,10 @@ func (o *permitOracle) drain(start int) {
 // HF-27.6, HF-27.7: every sequence of up to five requests by up to three owners. The names of semaphores
 // start with s.
 func TestPermitDeadlocksExhaustive(t *testing.T) {
-	choices := []Claim{permitsOf("s", 1, 3), permitsOf("s", 2, 3), permitsOf("s2", 1, 2), {Name: "x", Mode: X}}
+	choices := []lockcmd.Claim{permitsOf("s", 1, 3), permitsOf("s", 2, 3), permitsOf("s2", 1, 2), {Name: "x", Mode: lockcmd.X}}
 	o, scenarios := &permitOracle{fixture: newFixture(1), t: t}, 0
-	var extend func(sequence []Acquire, owners int)
-	extend = func(sequence []Acquire, owners int) {
+	var extend func(sequence []lockcmd.Acquire, owners int)
+	extend = func(sequence []lockcmd.Acquire, owners int) {
 		for _, c := range sequence {
 			o.acquire(&c)
 		}
@@ -195,7 +197,7 @@ func TestPermitDeadlocksExhaustive(t *testing.T) {
 		}
 		for owner := range min(owners+1, 3) { // owners are interchangeable
 			for _, claim := range choices {
-				extend(append(sequence, Acquire{Owner: fmt.Sprint(owner), Claims: []Claim{claim}}), max(owners, owner+1))
+				extend(append(sequence, lockcmd.Acquire{Owner: fmt.Sprint(owner), Claims: []lockcmd.Claim{claim}}), max(owners, owner+1))
 			}
 		}
 	}
@@ -213,16 +215,16 @@ func TestPermitDeadlocksRandom(t *testing.T) {
 	for range *permitScenarios {
 		size, owners := 1+rng.Uint32N(6), 2+rng.IntN(5)
 		for step := range 4 + rng.IntN(11) {
-			mode := []Mode{S, X, X}[rng.IntN(3)]
-			claims := []Claim{
+			mode := []lockcmd.Mode{lockcmd.S, lockcmd.X, lockcmd.X}[rng.IntN(3)]
+			claims := []lockcmd.Claim{
 				permitsOf("s", 1+rng.Uint32N(size)/(1+rng.Uint32N(3)), size), permitsOf("s2", 1+rng.Uint32N(2), 3),
 				{Name: []string{"x", "x/1", "x/2", "y"}[rng.IntN(4)], Mode: mode},
 			}
 			rng.Shuffle(len(claims), func(i, j int) { claims[i], claims[j] = claims[j], claims[i] })
-			c := &Acquire{Owner: fmt.Sprint(rng.IntN(owners)), Claims: claims[:1+rng.IntN(5)/4], Priority: rng.Int32N(6) / 4}
+			c := &lockcmd.Acquire{Owner: fmt.Sprint(rng.IntN(owners)), Claims: claims[:1+rng.IntN(5)/4], Priority: rng.Int32N(6) / 4}
 			if i := rng.IntN(30); i < len(o.requests) && o.requests[i].grant != 0 {
 				c.Owner = fmt.Sprint("task", step)
-				c.Parents = append(slices.Clone(o.requests[i].Parents), GrantRef{Grant: o.requests[i].grant})
+				c.Parents = append(slices.Clone(o.requests[i].Parents), lockcmd.GrantRef{Grant: o.requests[i].grant})
 			}
 			o.acquire(c)
 			if rng.IntN(8) == 0 {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Pruning keeps the deadlock search from walking long queues (HF-8.6). It never changes which cycle
@@ -45,7 +46,7 @@ func (o *owner) updatePruneCounts(n int) {
 		return
 	}
 	r := o.requests[0]
-	r.ns.t.meter.add(segments(r.named))
+	r.ns.t.meter.add(lockcmd.Segments(r.named))
 	for i := range r.entries {
 		if l := r.entries[i].lock; r.isWithin(l) {
 			l.within += n
@@ -55,7 +56,7 @@ func (o *owner) updatePruneCounts(n int) {
 
 // isWithin reports whether all of r's named claims are in the subtree of l. r must be queued on l.
 func (r *request) isWithin(l *lock) bool {
-	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c Claim) bool { return !lockname.InSubtree(c.Name, l.name) })
+	return len(r.named) == 1 || !slices.ContainsFunc(r.named, func(c lockcmd.Claim) bool { return !lockname.InSubtree(c.Name, l.name) })
 }
 
 // dominatesSubtree reports whether qe requests X on a lock whose waiters wait only within its
@@ -63,14 +64,14 @@ func (r *request) isWithin(l *lock) bool {
 // directly. On the ancestors, qe is queued behind them and has the same blockers.
 func (qe *queueEntry) dominatesSubtree() bool {
 	l, r := qe.lock, qe.request
-	if qe.mode != X || l.within < l.queued || len(r.named) > 1 || r.ns.hasNesting() {
+	if qe.mode != lockcmd.X || l.within < l.queued || len(r.named) > 1 || r.ns.hasNesting() {
 		return false
 	}
 	// This fails if qe's owner holds a contested lock on the path: the others may then be waiting
 	// for that owner, or on a lock where its own claim is satisfied.
 	r.ns.t.meter.visit(len(r.entries))
 	for i := range r.entries {
-		if at := r.entries[i].lock; at.isContested(IX) && at.coverOf(r.owner) != None {
+		if at := r.entries[i].lock; at.isContested(lockcmd.IX) && at.coverOf(r.owner) != lockcmd.None {
 			return false
 		}
 	}
@@ -88,9 +89,9 @@ func (qe *queueEntry) canSkipQueue() bool {
 	if qe.prev == nil || others > 1 || others == 1 && o.simpleWaitLock() == l || l.holders() > maxHoldersToScan || l.overlapped {
 		return false
 	}
-	for above := parentOf(l.name); above != ""; above = parentOf(above) {
+	for above := lockcmd.ParentOf(l.name); above != ""; above = lockcmd.ParentOf(above) {
 		l.ns.t.meter.visit(lookupSteps)
-		if l.ns.find(above).isContested(IX) {
+		if l.ns.find(above).isContested(lockcmd.IX) {
 			return false
 		}
 	}

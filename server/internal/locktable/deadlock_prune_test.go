@@ -8,18 +8,19 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-8.6: the search goes directly to the holder, past 1,000 simple waiters.
 func TestSearchSkipsSimpleWaiters(t *testing.T) {
-	for _, mode := range []Mode{X, S} {
+	for _, mode := range []lockcmd.Mode{lockcmd.X, lockcmd.S} {
 		f := newFixtureWithQueue(t, 1000)
-		f.mustApply(t, f.acquireX(3, "last", "rows/c"), Granted)
-		f.mustApply(t, f.acquireX(1, "", "rows/c"), Queued) // so the holder may be on a cycle
-		f.mustApply(t, f.acquireIn(mode, 2, "", "rows/a"), Queued)
-		var visited []SessionID
+		f.mustApply(t, f.acquireX(3, "last", "rows/c"), lockcmd.Granted)
+		f.mustApply(t, f.acquireX(1, "", "rows/c"), lockcmd.Queued) // so the holder may be on a cycle
+		f.mustApply(t, f.acquireIn(mode, 2, "", "rows/a"), lockcmd.Queued)
+		var visited []lockcmd.SessionID
 		f.search.Graph.VisitSuccessors(f.sessions[2].waits.First.owner, func(o *owner) { visited = append(visited, o.session.id) })
-		if !slices.Equal(visited, []SessionID{1}) {
+		if !slices.Equal(visited, []lockcmd.SessionID{1}) {
 			t.Errorf("mode %s: search visited sessions %v, want only the holder", mode, visited)
 		}
 	}
@@ -28,9 +29,9 @@ func TestSearchSkipsSimpleWaiters(t *testing.T) {
 // HF-8.6: a simple waiter is not skipped if it is the target.
 func TestSearchDoesNotSkipTarget(t *testing.T) {
 	f := newFixture(1)
-	f.mustApply(t, f.acquireX(1, "holder", "a"), Granted)
-	for i, mode := range []Mode{S, X, S} {
-		f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+	f.mustApply(t, f.acquireX(1, "holder", "a"), lockcmd.Granted)
+	for i, mode := range []lockcmd.Mode{lockcmd.S, lockcmd.X, lockcmd.S} {
+		f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), lockcmd.Queued)
 	}
 	if order := &f.sessions[1].waits; !f.search.Reaches([]*owner{order.Last.owner}, []*owner{order.First.owner}) {
 		t.Error("no path from the last reader through the writer to the first reader")
@@ -40,11 +41,11 @@ func TestSearchDoesNotSkipTarget(t *testing.T) {
 // HF-8.6: the search does not continue from a table waiter to the row waiters ahead of it.
 func TestSearchSkipsRowWaiters(t *testing.T) {
 	f := newFixture(1)
-	f.mustApply(t, f.acquireX(1, "holder", "table/row"), Granted)
+	f.mustApply(t, f.acquireX(1, "holder", "table/row"), lockcmd.Granted)
 	for i := range 1000 {
-		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), "table/row"), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), "table/row"), lockcmd.Queued)
 	}
-	f.mustApply(t, f.acquireX(1, "whole", "table"), Queued)
+	f.mustApply(t, f.acquireX(1, "whole", "table"), lockcmd.Queued)
 	f.search.Graph.VisitSuccessors(f.sessions[1].waits.Last.owner, func(o *owner) { t.Fatalf("search visited %s", o.key) })
 }
 
@@ -68,23 +69,23 @@ func (l *countingGraph) Visited(o *owner) *bool {
 // visit them.
 func TestTableDeadlockVisitsFewOwners(t *testing.T) {
 	f := newFixture(1)
-	f.mustApply(t, f.acquireX(1, "active", "table/first"), Granted)
-	f.mustApply(t, f.acquireX(1, "elsewhere", "other"), Granted)
+	f.mustApply(t, f.acquireX(1, "active", "table/first"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "elsewhere", "other"), lockcmd.Granted)
 	for i := range 500 { // row holders that wait elsewhere must be skipped too
-		f.mustApply(t, f.acquireX(1, fmt.Sprint("holder ", i), fmt.Sprint("table/held-", i)), Granted)
-		f.mustApply(t, f.acquireX(1, fmt.Sprint("holder ", i), "other"), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint("holder ", i), fmt.Sprint("table/held-", i)), lockcmd.Granted)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint("holder ", i), "other"), lockcmd.Queued)
 	}
 	for i := range 2000 {
 		if i%500 == 0 {
-			f.mustApply(t, f.acquireX(1, fmt.Sprintf("whole %04d", 2000-i), "table"), Queued)
+			f.mustApply(t, f.acquireX(1, fmt.Sprintf("whole %04d", 2000-i), "table"), lockcmd.Queued)
 		}
-		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint("table/", i)), Queued)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint("table/", i)), lockcmd.Queued)
 	}
 	counted := &countingGraph{Graph: f.search.Graph}
 	f.search.Graph = counted
 	reorders := 0
-	for _, e := range f.apply([]Command{f.acquireX(1, "active", "table/1999")}).Events {
-		if e.Kind == EventDeadlock && e.Victim == (Index{}) {
+	for _, e := range f.apply([]lockcmd.Command{f.acquireX(1, "active", "table/1999")}).Events {
+		if e.Kind == lockcmd.EventDeadlock && e.Victim == (lockcmd.Index{}) {
 			reorders++
 		}
 	}
@@ -96,22 +97,22 @@ func TestTableDeadlockVisitsFewOwners(t *testing.T) {
 // HF-8.3, HF-8.6: a waiter that is overtaken on 64 names is examined only once.
 func TestReorderVisitsEachWaiterOnce(t *testing.T) {
 	f := newFixture(1)
-	all := func(mode Mode, owner string) *Acquire {
+	all := func(mode lockcmd.Mode, owner string) *lockcmd.Acquire {
 		acquire := f.acquireIn(mode, 1, owner, "0")
 		for i := 1; i < 64; i++ {
-			acquire.Claims = append(acquire.Claims, Claim{Name: fmt.Sprint(i), Mode: mode})
+			acquire.Claims = append(acquire.Claims, lockcmd.Claim{Name: fmt.Sprint(i), Mode: mode})
 		}
 		return acquire
 	}
-	f.mustApply(t, f.acquireX(1, "active", "a"), Granted)
-	f.mustApply(t, f.acquireIn(S, 1, "reader", "0"), Granted)
-	f.mustApply(t, f.acquireX(1, "reader", "a"), Queued)
+	f.mustApply(t, f.acquireX(1, "active", "a"), lockcmd.Granted)
+	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "reader", "0"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "reader", "a"), lockcmd.Queued)
 	for i := range 100 {
-		f.mustApply(t, all(X, fmt.Sprint(i)), Queued)
+		f.mustApply(t, all(lockcmd.X, fmt.Sprint(i)), lockcmd.Queued)
 	}
 	counted := &countingGraph{Graph: f.search.Graph}
 	f.search.Graph = counted
-	f.mustApply(t, all(S, "active"), Granted)
+	f.mustApply(t, all(lockcmd.S, "active"), lockcmd.Granted)
 	if counted.n > 10_000 {
 		t.Errorf("got %d owner visits, want at most 10,000", counted.n)
 	}
@@ -121,13 +122,13 @@ func TestReorderVisitsEachWaiterOnce(t *testing.T) {
 // search.
 func TestPriorityWaitNeedsNoSearch(t *testing.T) {
 	f := newFixture(1)
-	f.mustApply(t, f.acquireX(1, "holder", "table/row"), Granted)
+	f.mustApply(t, f.acquireX(1, "holder", "table/row"), lockcmd.Granted)
 	counted := &countingGraph{Graph: f.search.Graph}
 	f.search.Graph = counted
 	for i := range 100 {
-		wait := f.acquireIn([]Mode{S, X}[i%2], 1, fmt.Sprint(i), []string{"table", "table/row", "table/row"}[i%3])
+		wait := f.acquireIn([]lockcmd.Mode{lockcmd.S, lockcmd.X}[i%2], 1, fmt.Sprint(i), []string{"table", "table/row", "table/row"}[i%3])
 		wait.Priority = int32(i % 5)
-		f.mustApply(t, wait, Queued)
+		f.mustApply(t, wait, lockcmd.Queued)
 	}
 	if counted.n > 0 {
 		t.Errorf("got %d owner visits, want 0", counted.n)
@@ -138,13 +139,13 @@ func TestPriorityWaitNeedsNoSearch(t *testing.T) {
 func TestBranchingCheckIsBoundedByQueueLength(t *testing.T) {
 	for branching, want := range map[int]bool{1: true, 100: false} {
 		f := newFixture(2)
-		f.mustApply(t, f.acquireX(1, "holder", "far"), Granted)
-		f.mustApply(t, f.acquireX(1, "holder", "near"), Granted)
+		f.mustApply(t, f.acquireX(1, "holder", "far"), lockcmd.Granted)
+		f.mustApply(t, f.acquireX(1, "holder", "near"), lockcmd.Granted)
 		for i := range branching {
-			f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint(i)), Granted)
-			f.mustApply(t, f.acquireX(1, fmt.Sprint(i), "far"), Queued)
+			f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint(i)), lockcmd.Granted)
+			f.mustApply(t, f.acquireX(1, fmt.Sprint(i), "far"), lockcmd.Queued)
 		}
-		f.mustApply(t, f.acquireX(2, "", "near"), Queued)
+		f.mustApply(t, f.acquireX(2, "", "near"), lockcmd.Queued)
 		if got := f.sessions[2].waits.First.owner.isBehindAllBranching(); got != want {
 			t.Errorf("with %d branching owners: isBehindAllBranching() = %v", branching, got)
 		}
@@ -154,12 +155,12 @@ func TestBranchingCheckIsBoundedByQueueLength(t *testing.T) {
 // HF-8.6: after finding a conflicting waiter ahead, addsEdges must not scan the holders.
 func TestAddsEdgesStopsAtConflictingWaiter(t *testing.T) {
 	f := newFixture(2)
-	f.mustApply(t, f.acquireIn(S, 1, "reader", "a"), Granted)
-	f.mustApply(t, f.acquireIn(S, 1, "reader too", "a"), Granted)
-	f.mustApply(t, f.acquireX(1, "holder", "b"), Granted)
-	f.mustApply(t, f.acquireX(1, "ahead", "b"), Queued)
-	f.mustApply(t, f.acquireX(1, "ahead", "a"), Queued)
-	f.mustApply(t, f.acquireX(2, "", "a"), Queued)
+	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "reader", "a"), lockcmd.Granted)
+	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "reader too", "a"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "holder", "b"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "ahead", "b"), lockcmd.Queued)
+	f.mustApply(t, f.acquireX(1, "ahead", "a"), lockcmd.Queued)
+	f.mustApply(t, f.acquireX(2, "", "a"), lockcmd.Queued)
 	r := f.sessions[2].waits.First
 	r.ns.branching = nil // a scan of the holders would panic
 	if !r.addsEdges() {
@@ -174,12 +175,12 @@ func TestReachabilityMatchesNaiveGraph(t *testing.T) {
 	for range 300 {
 		f := newFixture(1)
 		for command := range f.randomAcquires(rng) {
-			f.apply([]Command{command})
+			f.apply([]lockcmd.Command{command})
 		}
 		if err := f.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
-		order := &f.namespaces[DefaultNamespace].order
+		order := &f.namespaces[lockcmd.DefaultNamespace].order
 		for from := order.First; from != nil; from = from.order.Next {
 			all := reachable(from.owner, map[*owner]bool{})
 			reached += len(all)
@@ -204,8 +205,8 @@ func TestResolutionMatchesNaiveGraph(t *testing.T) {
 		f, naive := newFixture(1), newFixture(1)
 		naive.search.Graph = naiveGraph{&naive.graph}
 		for command := range f.randomAcquires(rng) {
-			f.apply([]Command{command})
-			naive.apply([]Command{command})
+			f.apply([]lockcmd.Command{command})
+			naive.apply([]lockcmd.Command{command})
 		}
 		if f.Hash() != naive.Hash() {
 			t.Fatalf("got state\n%s\nwant\n%s", f.Dump(), naive.Dump())
@@ -219,19 +220,21 @@ func TestResolutionMatchesNaiveGraph(t *testing.T) {
 
 // randomAcquires yields acquires from 15 owners on a few names. In most runs, most waiters are
 // simple.
-func (f *fixture) randomAcquires(rng *rand.Rand) iter.Seq[Command] {
+func (f *fixture) randomAcquires(rng *rand.Rand) iter.Seq[lockcmd.Command] {
 	names := []string{"d/t/a", "d/t/b", "d/t", "d/t/c", "d/t/d", "d/t", "d/u", "o", "d"}
-	modes := []Mode{X, S, S, IX, IS, SIX}
+	modes := []lockcmd.Mode{lockcmd.X, lockcmd.S, lockcmd.S, lockcmd.IX, lockcmd.IS, lockcmd.SIX}
 	names, modes = names[:1+rng.IntN(len(names))], modes[:2+rng.IntN(len(modes)-1)]
-	claim := func() Claim { return Claim{Name: names[rng.IntN(len(names))], Mode: modes[rng.IntN(len(modes))]} }
+	claim := func() lockcmd.Claim {
+		return lockcmd.Claim{Name: names[rng.IntN(len(names))], Mode: modes[rng.IntN(len(modes))]}
+	}
 	rarity := []int{3, 20, 20}[rng.IntN(3)]
-	return func(yield func(Command) bool) {
+	return func(yield func(lockcmd.Command) bool) {
 		for s := f.sessions[1]; f.index < 40; {
 			acquire := f.acquireX(1, fmt.Sprint(rng.IntN(15)), "")
 			if o := s.findOwner(acquire.Owner); o != nil && len(o.requests) > 0 && rng.IntN(rarity) > 0 {
 				continue
 			}
-			acquire.Claims, acquire.Priority = []Claim{claim()}, rng.Int32N(8)/7
+			acquire.Claims, acquire.Priority = []lockcmd.Claim{claim()}, rng.Int32N(8)/7
 			if other := claim(); rng.IntN(rarity) == 0 && other.Name != acquire.Claims[0].Name {
 				acquire.Claims = append(acquire.Claims, other)
 			}
@@ -250,7 +253,7 @@ func (naiveGraph) VisitSuccessors(o *owner, visit func(*owner)) {
 		for i := range r.entries {
 			qe := &r.entries[i]
 			for h := range qe.lock.eachHold() {
-				if holder := r.ns.t.ownerOf(h); !qe.satisfied && !compatible[qe.mode][h.mode] && len(holder.requests) > 0 {
+				if holder := r.ns.t.ownerOf(h); !qe.satisfied && !qe.mode.Compatible(h.mode) && len(holder.requests) > 0 {
 					visit(holder)
 				}
 			}

@@ -3,6 +3,8 @@ package locktable
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Graph reduction (HF-27.6).
@@ -72,7 +74,7 @@ type reduction struct {
 	meter     *meter
 	requests  []*request
 	parties   map[*owner]*party
-	children  map[GrantID][]*party
+	children  map[lockcmd.GrantID][]*party
 	conflicts map[conflictSet]*conflictingHolders
 	pools     map[*semaphore]*permitPool
 	ordered   bool         // requests are granted in the wait order
@@ -134,7 +136,7 @@ func stuckInAnyOrder(requests []*request) []*request {
 // newReduction finds the parties and their obstacles.
 func newReduction(requests []*request) *reduction {
 	x := &reduction{
-		requests: requests, parties: make(map[*owner]*party, len(requests)), children: map[GrantID][]*party{},
+		requests: requests, parties: make(map[*owner]*party, len(requests)), children: map[lockcmd.GrantID][]*party{},
 		conflicts: map[conflictSet]*conflictingHolders{}, pools: map[*semaphore]*permitPool{},
 	}
 	for _, r := range requests {
@@ -222,7 +224,7 @@ func (x *reduction) blockingHolders(qe *queueEntry) *holderSet {
 	return x.newHolderSet(slices.DeleteFunc(parties, func(p *party) bool { return p == self }))
 }
 
-func (x *reduction) conflictsOf(l *lock, mode Mode) *conflictingHolders {
+func (x *reduction) conflictsOf(l *lock, mode lockcmd.Mode) *conflictingHolders {
 	key := conflictSet{lock: l, mode: mode}
 	if c := x.conflicts[key]; c != nil {
 		return c
@@ -233,7 +235,7 @@ func (x *reduction) conflictsOf(l *lock, mode Mode) *conflictingHolders {
 			c.owners = append(c.owners, p)
 		}
 	})
-	c.parents = slices.DeleteFunc(l.parentsOfWaiters(), func(g *grant) bool { return compatible[mode][g.modeOn(l.name)] })
+	c.parents = slices.DeleteFunc(l.parentsOfWaiters(), func(g *grant) bool { return mode.Compatible(g.modeOn(l.name)) })
 	all := slices.Clone(c.owners)
 	for _, g := range c.parents {
 		x.meter.visit(lookupSteps * (1 + len(x.children[g.id])))
@@ -272,7 +274,7 @@ func (x *reduction) poolOf(l *lock) *permitPool {
 		return pool
 	}
 	pool := &permitPool{free: int64(l.semaphore.permits), byOwner: map[*owner]*demand{}}
-	mapOf(&l.semaphore.holders).Scan(func(id GrantID, take uint32) bool {
+	mapOf(&l.semaphore.holders).Scan(func(id lockcmd.GrantID, take uint32) bool {
 		x.meter.visit(entrySteps)
 		g, parties := l.ns.t.grant(id), slices.Clone(x.children[id])
 		if p := x.parties[g.owner]; p != nil {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A cycle that contains a soft edge can often be broken without a victim, by moving a waiter ahead
@@ -95,12 +97,12 @@ func (qe *queueEntry) waitsAheadBy(o *owner) iter.Seq[*request] {
 }
 
 // finishReorder handles the effects of a successful tryReorder. behind is w's former successor.
-func (t *Table) finishReorder(w, behind *request, steps []CycleStep) {
+func (t *Table) finishReorder(w, behind *request, steps []lockcmd.CycleStep) {
 	t.store.touch(w.header())
 	t.countOvertakes(w, behind)
 	w.ns.wokenRequests = append(w.ns.wokenRequests, w)
 	w.ns.markPermitSuspect(w.owner)
-	t.reportDeadlock(w.ns, steps, Index{})
+	t.reportDeadlock(w.ns, steps, lockcmd.Index{})
 	t.promoteStarved(w.ns)
 }
 
@@ -117,8 +119,8 @@ func (e softEdge) overtaken(include func(*request) bool) (waits []*request) {
 	for i := range e.waiter.entries {
 		qe := &e.waiter.entries[i]
 		meter.visit(1)
-		for m := range modeCount {
-			if compatible[qe.mode][m] {
+		for m := range lockcmd.ModeCount {
+			if qe.mode.Compatible(m) {
 				continue
 			}
 			for other, _ := qe.neighborsInMode(m); other != nil && other.request.label >= e.ahead.label; other = other.prevInMode {
@@ -194,5 +196,5 @@ func (t *Table) mayReach(e softEdge, newWaiters []*request, targets []*owner) bo
 // notDominatedBy reports whether r might not reach all successors of qe. r must not be ahead of qe.
 func (qe *queueEntry) notDominatedBy(r *request) bool {
 	other := r.entryAt(qe.lock)
-	return other == nil || other.satisfied || compatible[other.mode][qe.mode] && !other.mode.Covers(qe.mode)
+	return other == nil || other.satisfied || other.mode.Compatible(qe.mode) && !other.mode.Covers(qe.mode)
 }

@@ -3,35 +3,37 @@ package locktable
 import (
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-8.6: mayBeWaitedFor scans only a session's newest grants, and must return true when it gives
 // up.
 func TestDeadlockThroughOldGrantIsDetected(t *testing.T) {
 	f := newFixture(2)
-	f.mustApply(t, f.acquireX(1, "old", "a"), Granted)
-	f.mustApply(t, f.acquireX(1, "old", "beside"), Granted)
+	f.mustApply(t, f.acquireX(1, "old", "a"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "old", "beside"), lockcmd.Granted)
 	for i := range 1000 {
-		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint(i)), Granted)
+		f.mustApply(t, f.acquireX(1, fmt.Sprint(i), fmt.Sprint(i)), lockcmd.Granted)
 	}
-	f.mustApply(t, f.acquireX(2, "", "b"), Granted)
-	f.mustApply(t, f.acquireX(2, "", "a"), Queued)
-	f.mustApply(t, f.acquireX(1, "old", "b"), DeadlockVictim)
+	f.mustApply(t, f.acquireX(2, "", "b"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(2, "", "a"), lockcmd.Queued)
+	f.mustApply(t, f.acquireX(1, "old", "b"), lockcmd.DeadlockVictim)
 }
 
 // HF-8.6: a queue has quadratically many soft edges, so the search must not materialize them.
 func TestDeadlockBehindLongQueueUsesLinearMemory(t *testing.T) {
 	const waiters = 3000
-	for _, modes := range [][]Mode{{X}, {S, IX}} {
+	for _, modes := range [][]lockcmd.Mode{{lockcmd.X}, {lockcmd.S, lockcmd.IX}} {
 		f := newFixture(3)
-		f.mustApply(t, f.acquireX(1, "", "a"), Granted)
-		f.mustApply(t, f.acquireX(2, "", "b"), Granted)
+		f.mustApply(t, f.acquireX(1, "", "a"), lockcmd.Granted)
+		f.mustApply(t, f.acquireX(2, "", "b"), lockcmd.Granted)
 		for i := range waiters {
-			f.mustApply(t, f.acquireIn(modes[i%len(modes)], 3, fmt.Sprint(i), "a"), Queued)
+			f.mustApply(t, f.acquireIn(modes[i%len(modes)], 3, fmt.Sprint(i), "a"), lockcmd.Queued)
 		}
-		f.mustApply(t, f.acquireX(2, "", "a"), Queued)
+		f.mustApply(t, f.acquireX(2, "", "a"), lockcmd.Queued)
 		before := allocated()
-		cycle := f.mustApply(t, f.acquireX(1, "", "b"), DeadlockVictim).Cycle
+		cycle := f.mustApply(t, f.acquireX(1, "", "b"), lockcmd.DeadlockVictim).Cycle
 		if bytes := allocated() - before; len(cycle) != 2 || bytes > 1000*waiters {
 			t.Errorf("%v: resolving a cycle of length %d allocated %d bytes", modes, len(cycle), bytes)
 		}

@@ -4,44 +4,16 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
-
-// MaxDeclaredNames limits the names of a declaration, including their ancestors (HF-29.10).
-const MaxDeclaredNames = 64
-
-// maxDeclarations is the default and the maximum of Tuning.Declarations. The principals of a namespace share
-// twice this number (queue_limit.go).
-const maxDeclarations = 256
 
 // waitersPerDeclaration is the ratio of the limits on declared waiters and on declarations (HF-29.10).
 const waitersPerDeclaration = 4
 
-// Declaration states the most that a job holds at a time (HF-29.5). Every grant and request of the job
-// carries it, so it needs no record of its own. It is never modified.
-type Declaration struct {
-	ID     string
-	Claims []Claim
-}
-
-// Names counts the declared names and their ancestors.
-func (d *Declaration) Names() int { return len(expandClaims(nil, d.Claims)) }
-
-// bytes is the size of the declaration itself. d may be nil.
-func (d *Declaration) bytes() int {
-	if d == nil {
-		return 0
-	}
-	const claimSize = 32
-	n := len(d.ID)
-	for _, c := range d.Claims {
-		n += claimSize + len(c.Name)
-	}
-	return n
-}
-
-func (e *encoder) declaration(d *Declaration) {
+func (e *encoder) declaration(d *lockcmd.Declaration) {
 	e.Text(d.ID)
-	encodeList(e, sortClaims(d.Claims), func(e *encoder, c Claim) {
+	encodeList(e, lockcmd.SortClaims(d.Claims), func(e *encoder, c lockcmd.Claim) {
 		e.Text(c.Name)
 		e.Uint(uint64(c.Mode))
 		e.Uint(uint64(c.Permits))
@@ -49,15 +21,15 @@ func (e *encoder) declaration(d *Declaration) {
 	})
 }
 
-func (d *decoder) declaration() *Declaration {
-	return &Declaration{ID: d.Text(), Claims: decodeList(d, func(d *decoder) Claim {
-		return Claim{Name: d.Text(), Mode: d.mode(), Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
+func (d *decoder) declaration() *lockcmd.Declaration {
+	return &lockcmd.Declaration{ID: d.Text(), Claims: decodeList(d, func(d *decoder) lockcmd.Claim {
+		return lockcmd.Claim{Name: d.Text(), Mode: d.mode(), Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
 	})}
 }
 
 // checkPrevention applies section 29 to a new acquire. If it returns false, it has rejected the command.
 // Otherwise spec has the declaration to store.
-func (t *Table) checkPrevention(spec *grantSpec, wait Millis) bool {
+func (t *Table) checkPrevention(spec *grantSpec, wait lockcmd.Millis) bool {
 	if wait > 0 && (spec.owner.grants.Len > 0 || spec.parents != nil) {
 		if !t.checkRanks(spec.owner, spec.parents, spec.named) {
 			return false
@@ -78,7 +50,7 @@ func (t *Table) checkPrevention(spec *grantSpec, wait Millis) bool {
 }
 
 // checkUpgradePrevention is checkPrevention for an upgrade, which has the declaration of its grant.
-func (t *Table) checkUpgradePrevention(r *request, wait Millis) bool {
+func (t *Table) checkUpgradePrevention(r *request, wait lockcmd.Millis) bool {
 	if wait > 0 && !t.checkRanks(r.owner, r.parents, r.named) {
 		return false
 	}
@@ -86,7 +58,7 @@ func (t *Table) checkUpgradePrevention(r *request, wait Millis) bool {
 	if r.Declaration == nil {
 		return true
 	}
-	return t.checkDeclared(r.session, r.Declaration, expandClaims(nil, r.named))
+	return t.checkDeclared(r.session, r.Declaration, lockcmd.ExpandClaims(nil, r.named))
 }
 
 func (t *Table) reentersUndeclaredParent(spec *grantSpec) bool {
@@ -100,7 +72,7 @@ func (t *Table) reentersUndeclaredParent(spec *grantSpec) bool {
 
 // resolveDeclaration returns the active declaration with the acquire's ID, or else a sorted copy of the
 // acquire's own with the policy's numbers of permits. It returns nil if it has rejected the command.
-func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
+func (t *Table) resolveDeclaration(spec *grantSpec) *lockcmd.Declaration {
 	s, id := spec.owner.session, spec.Declaration.ID
 	active, member := s.job(spec.Declaration), s.ns.declarations.owners[spec.owner].job
 	mixed := member != nil && member != active
@@ -108,35 +80,35 @@ func (t *Table) resolveDeclaration(spec *grantSpec) *Declaration {
 		mixed = mixed || g.Declaration != nil && g.Declaration.ID != id
 	}
 	if mixed {
-		t.rejectBecause(DeclarationViolated, &Cause{Code: MixedDeclarations})
+		t.rejectBecause(lockcmd.DeclarationViolated, &lockcmd.Cause{Code: lockcmd.MixedDeclarations})
 		return nil
 	}
-	claims := sortClaims(spec.Declaration.Claims)
+	claims := lockcmd.SortClaims(spec.Declaration.Claims)
 	if active != nil {
-		if !slices.EqualFunc(claims, active.Claims, func(c, stored Claim) bool {
+		if !slices.EqualFunc(claims, active.Claims, func(c, stored lockcmd.Claim) bool {
 			c.Permits = cmp.Or(c.Permits, stored.Permits)
 			return c == stored
 		}) {
-			t.rejectBecause(DeclarationViolated, &Cause{Code: DeclarationIDInUse})
+			t.rejectBecause(lockcmd.DeclarationViolated, &lockcmd.Cause{Code: lockcmd.DeclarationIDInUse})
 			return nil
 		}
 		return active.Declaration
 	}
-	claims = cloneClaims(claims)
+	claims = lockcmd.CloneClaims(claims)
 	for i := range claims {
 		if c := &claims[i]; c.Take > 0 && c.Permits == 0 {
 			c.Permits = t.admission.Policy.Lock(s.namespace, c.Name).Permits
 			if c.Take > c.Permits {
-				t.rejectBecause(DeclarationViolated, newCause(DeclaresTooMany, c.Name, int64(c.Take), int64(c.Permits)))
+				t.rejectBecause(lockcmd.DeclarationViolated, lockcmd.NewCause(lockcmd.DeclaresTooMany, c.Name, int64(c.Take), int64(c.Permits)))
 				return nil
 			}
 		}
 	}
-	return &Declaration{ID: strings.Clone(id), Claims: claims}
+	return &lockcmd.Declaration{ID: strings.Clone(id), Claims: claims}
 }
 
 // checkDeclared checks a new request against its declaration and the limits (HF-29.5, HF-29.10).
-func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool {
+func (t *Table) checkDeclared(s *session, d *lockcmd.Declaration, expanded []lockcmd.Claim) bool {
 	ds, limit := &s.ns.declarations, t.tuning.Declarations
 	isAvailable := s.job(d) != nil || ds.active.available(s.principal, limit) > 0
 	if t.isV0() {
@@ -147,19 +119,19 @@ func (t *Table) checkDeclared(s *session, d *Declaration, expanded []Claim) bool
 	for _, c := range slices.Backward(expanded) { // so that the error has a requested name and not its ancestor
 		switch n := j.need(c.Name); {
 		case n == nil || !n.Mode.Covers(c.Mode):
-			t.rejectBecause(DeclarationViolated, newCause(ClaimNotDeclared, c.Name, int64(c.Mode)))
+			t.rejectBecause(lockcmd.DeclarationViolated, lockcmd.NewCause(lockcmd.ClaimNotDeclared, c.Name, int64(c.Mode)))
 			return false
 		case c.Take > 0 && (n.requested+c.Take > n.Take || c.Permits != n.Permits):
-			t.rejectBecause(DeclarationViolated,
-				newCause(PermitsNotDeclared, c.Name, int64(n.requested+c.Take), int64(c.Permits), int64(n.Take), int64(n.Permits)))
+			t.rejectBecause(lockcmd.DeclarationViolated,
+				lockcmd.NewCause(lockcmd.PermitsNotDeclared, c.Name, int64(n.requested+c.Take), int64(c.Permits), int64(n.Take), int64(n.Permits)))
 			return false
 		}
 	}
 	switch {
 	case !isAvailable:
-		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclarations, "", int64(limit)))
+		t.rejectBecause(lockcmd.DeclarationLimit, lockcmd.NewCause(lockcmd.TooManyDeclarations, "", int64(limit)))
 	case len(j.grants)+len(j.requests) >= limit:
-		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredMembers, "", int64(limit)))
+		t.rejectBecause(lockcmd.DeclarationLimit, lockcmd.NewCause(lockcmd.TooManyDeclaredMembers, "", int64(limit)))
 	default:
 		return true
 	}
@@ -173,7 +145,7 @@ func (t *Table) checkDeclaredWait(r *request) bool {
 		return t.checkDeclaredWaitV0(r)
 	}
 	if limit := waitersPerDeclaration * t.tuning.Declarations; r.Declaration != nil && r.ns.declarations.waiters.available(r.session.principal, limit) <= 0 {
-		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredWaiters, "", int64(limit)))
+		t.rejectBecause(lockcmd.DeclarationLimit, lockcmd.NewCause(lockcmd.TooManyDeclaredWaiters, "", int64(limit)))
 		return false
 	}
 	return true

@@ -3,6 +3,8 @@ package locktable
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A deferred request is suspended (suspension.go) until the safety test admits it.
@@ -40,7 +42,7 @@ func (t *Table) admitDeferred() {
 			if len(ds.deferred) == 0 || t.restartScan(resumeKey{kind: itemAdmit, namespace: ns.name}) {
 				continue
 			}
-			if next, done := t.examineDeferred(ns, Index{}, changed); !done {
+			if next, done := t.examineDeferred(ns, lockcmd.Index{}, changed); !done {
 				t.resumeLater(ns, &backlogItem{kind: itemAdmit, arrival: next})
 			}
 		}
@@ -49,7 +51,7 @@ func (t *Table) admitDeferred() {
 
 // examineDeferred examines the deferred requests that arrived at from or later. If it runs out of steps, it
 // returns the arrival of the next one.
-func (t *Table) examineDeferred(ns *namespace, from Index, changed bool) (next Index, done bool) {
+func (t *Table) examineDeferred(ns *namespace, from lockcmd.Index, changed bool) (next lockcmd.Index, done bool) {
 	ds := &ns.declarations
 	if !t.hasBacklogSteps() {
 		return from, false
@@ -70,7 +72,7 @@ func (t *Table) examineDeferred(ns *namespace, from Index, changed bool) (next I
 			}
 		})
 	}
-	return Index{}, true
+	return lockcmd.Index{}, true
 }
 
 // admit resumes a deferred request and requeues it by rank.
@@ -100,7 +102,7 @@ func (t *Table) admit(r *request) {
 func (ds *declarations) stalledJobs(m *meter) map[*job]bool {
 	type visit struct {
 		resource *resource
-		mode     Mode
+		mode     lockcmd.Mode
 		permits  bool
 	}
 	var queue []*job
@@ -164,10 +166,10 @@ func (d deferral) isExposed() bool {
 }
 
 // competitors is blockers for a deferred request (HF-29.11). For a try-acquire, the job may not be active.
-func (r *request) competitors() (blockers []Blocker, total int) {
+func (r *request) competitors() (blockers []lockcmd.Blocker, total int) {
 	own := r.session.job(r.Declaration)
 	seen := map[*job]bool{own: true}
-	for _, c := range expandClaims(nil, r.Declaration.Claims) {
+	for _, c := range lockcmd.ExpandClaims(nil, r.Declaration.Claims) {
 		res := r.ns.declarations.resources[c.Name]
 		if res == nil {
 			continue
@@ -183,25 +185,25 @@ func (r *request) competitors() (blockers []Blocker, total int) {
 			}
 		}
 	}
-	slices.SortFunc(blockers, func(a, b Blocker) int {
-		return cmp.Or(cmp.Compare(a.Arrival.Entry, b.Arrival.Entry), cmp.Compare(a.Arrival.Offset, b.Arrival.Offset), cmp.Compare(a.Grant, b.Grant))
+	slices.SortFunc(blockers, func(a, b lockcmd.Blocker) int {
+		return cmp.Or(a.Arrival.Compare(b.Arrival), cmp.Compare(a.Grant, b.Grant))
 	})
 	return blockers[:min(len(blockers), maxBlockers)], len(blockers)
 }
 
 // holderOf describes the job's first grant, or else its first admitted request, on an allocated name.
-func (j *job) holderOf(n *need) Blocker {
+func (j *job) holderOf(n *need) lockcmd.Blocker {
 	for _, g := range j.grants {
-		if g.modeOn(n.Name) != None {
-			return Blocker{Kind: CompetingJob, Name: n.Name, Mode: n.held.Mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id}
+		if g.modeOn(n.Name) != lockcmd.None {
+			return lockcmd.Blocker{Kind: lockcmd.CompetingJob, Name: n.Name, Mode: n.held.Mode, Session: g.session().id, Owner: g.owner.key, Grant: g.id}
 		}
 	}
 	i := slices.IndexFunc(j.requests, func(r *request) bool { return r.isAdmitted() && r.entryAt(r.ns.find(n.Name)) != nil })
 	return j.requests[i].asCompetitor(n.Name, n.held.Mode)
 }
 
-func (r *request) asCompetitor(name string, mode Mode) Blocker {
-	return Blocker{Kind: CompetingJob, Name: name, Mode: mode, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Arrival: r.arrival}
+func (r *request) asCompetitor(name string, mode lockcmd.Mode) lockcmd.Blocker {
+	return lockcmd.Blocker{Kind: lockcmd.CompetingJob, Name: name, Mode: mode, Session: r.session.id, Owner: r.ownerKey, Request: r.id, Arrival: r.arrival}
 }
 
 // addJobs adds all declarations of a namespace to a subtable, because any of them can affect an admission.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // declarations is the derived state of the active declarations in a namespace. See declaration_safety.go.
@@ -34,7 +36,7 @@ func (ds *declarations) jobIndex(key jobKey) int {
 
 // job is an active declaration.
 type job struct {
-	*Declaration
+	*lockcmd.Declaration
 	t             *Table
 	key           jobKey
 	needs         []need     // the declared claims and those that they imply, sorted by name
@@ -47,11 +49,11 @@ type job struct {
 
 // need is a job's maximum claim on one name, and how much of it is allocated.
 type need struct {
-	Claim
+	lockcmd.Claim
 	resource  *resource
-	held      Claim      // combines the job's grants and admitted requests; has only Mode and Take
-	modes     modeCounts // of the claims that held combines
-	requested uint32     // held.Take plus the permits of suspended requests
+	held      lockcmd.Claim // combines the job's grants and admitted requests; has only Mode and Take
+	modes     modeCounts    // of the claims that held combines
+	requested uint32        // held.Take plus the permits of suspended requests
 }
 
 // resource sums the allocations of all jobs on one name.
@@ -74,10 +76,12 @@ type deferral struct {
 }
 
 // job returns the active declaration with d's ID, or nil.
-func (s *session) job(d *Declaration) *job { return s.ns.declarations.byKey[jobKey{s.principal, d.ID}] }
+func (s *session) job(d *lockcmd.Declaration) *job {
+	return s.ns.declarations.byKey[jobKey{s.principal, d.ID}]
+}
 
 // ensureJob activates a declaration if necessary. The caller must add a member or call removeIfIdle.
-func (s *session) ensureJob(d *Declaration) *job {
+func (s *session) ensureJob(d *lockcmd.Declaration) *job {
 	if j := s.job(d); j != nil {
 		return j
 	}
@@ -85,7 +89,7 @@ func (s *session) ensureJob(d *Declaration) *job {
 	if ds.byKey == nil {
 		ds.byKey, ds.resources, ds.owners = map[jobKey]*job{}, map[string]*resource{}, map[*owner]membership{}
 	}
-	claims := expandClaims(nil, d.Claims)
+	claims := lockcmd.ExpandClaims(nil, d.Claims)
 	j := &job{Declaration: d, t: ds.t, key: jobKey{s.principal, d.ID}, needs: make([]need, len(claims))}
 	for i, c := range claims {
 		res := ds.resources[c.Name]
@@ -95,7 +99,7 @@ func (s *session) ensureJob(d *Declaration) *job {
 		}
 		j.needs[i], res.needs[j] = need{Claim: c, resource: res}, &j.needs[i]
 	}
-	ds.t.meter.add(entitySteps + entrySteps*segments(d.Claims) + 2*holdSteps*len(claims)) // includes its removal
+	ds.t.meter.add(entitySteps + entrySteps*lockcmd.Segments(d.Claims) + 2*holdSteps*len(claims)) // includes its removal
 	ds.jobs, ds.byKey[j.key] = slices.Insert(ds.jobs, ds.jobIndex(j.key), j), j
 	ds.active.add(s.principal, +1)
 	ds.summary.valid = false
@@ -187,8 +191,8 @@ func (r *request) uncountInJob() *job {
 }
 
 // deferredIndex returns the number of deferred requests that arrived before the given index.
-func (ds *declarations) deferredIndex(arrival Index) int {
-	return sort.Search(len(ds.deferred), func(i int) bool { return !ds.deferred[i].arrival.before(arrival) })
+func (ds *declarations) deferredIndex(arrival lockcmd.Index) int {
+	return sort.Search(len(ds.deferred), func(i int) bool { return !ds.deferred[i].arrival.Before(arrival) })
 }
 
 // update must be called after a member of the job with owner o has changed. grants and requests are the
@@ -216,15 +220,11 @@ func (j *job) update(o *owner, grants, requests int) {
 	ds.removeIfIdle(j)
 }
 
-func (c Claim) plus(other Claim) Claim {
-	return Claim{Mode: c.Mode.Join(other.Mode), Take: c.Take + other.Take}
-}
-
 // count adds the claims of a member to the job if sign is +1, and removes them if sign is -1.
-func (j *job) count(named []Claim, suspended bool, sign int32) {
-	j.t.meter.add(holdSteps * segments(named))
-	var buf [8]Claim
-	for _, c := range expandClaims(buf[:0], named) {
+func (j *job) count(named []lockcmd.Claim, suspended bool, sign int32) {
+	j.t.meter.add(holdSteps * lockcmd.Segments(named))
+	var buf [8]lockcmd.Claim
+	for _, c := range lockcmd.ExpandClaims(buf[:0], named) {
 		n := j.need(c.Name)
 		if n == nil { // only in a corrupt snapshot, which fails its hash check
 			continue
@@ -236,8 +236,8 @@ func (j *job) count(named []Claim, suspended bool, sign int32) {
 		}
 		n.resource.count(n.held, -1)
 		n.modes[c.Mode] += sign
-		n.held = Claim{Take: n.held.Take + take}
-		for m := range modeCount {
+		n.held = lockcmd.Claim{Take: n.held.Take + take}
+		for m := range lockcmd.ModeCount {
 			if n.modes[m] > 0 {
 				n.held.Mode = n.held.Mode.Join(m)
 			}
@@ -246,8 +246,8 @@ func (j *job) count(named []Claim, suspended bool, sign int32) {
 	}
 }
 
-func (res *resource) count(held Claim, sign int32) {
-	if held.Mode != None {
+func (res *resource) count(held lockcmd.Claim, sign int32) {
+	if held.Mode != lockcmd.None {
 		res.modes[held.Mode] += sign
 		res.taken += int64(sign) * int64(held.Take)
 	}

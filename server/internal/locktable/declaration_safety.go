@@ -1,23 +1,26 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/banker"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/banker"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // Deadlock avoidance (HF-29.6, HF-29.7). A request is deferred unless its job could still finish after it.
 // Usually all declared claims of the job fit at once, which the counts in declaration_job.go show without
 // examining another job. Package banker decides the other cases, and has an example.
 
 // A summary must have room for the limit of HF-29.10 and a job that exceeds it.
-const _ = uint(banker.MaxJobs - (2*maxDeclarations + 1))
+const _ = uint(banker.MaxJobs - (2*lockcmd.MaxDeclarations + 1))
 
 // admits is declarations.admits for a request whose declaration may not be active yet.
 func (s *session) admits(c *requestInfo) bool {
 	ds, j := &s.ns.declarations, s.ensureJob(c.declaration)
 	defer ds.removeIfIdle(j)
-	return ds.admits(j, expandClaims(nil, c.named), c.arrival)
+	return ds.admits(j, lockcmd.ExpandClaims(nil, c.named), c.arrival)
 }
 
 // admits reports whether a request of j may join the lock queues.
-func (ds *declarations) admits(j *job, expanded []Claim, arrival Index) bool {
+func (ds *declarations) admits(j *job, expanded []lockcmd.Claim, arrival lockcmd.Index) bool {
 	if !j.allocated {
 		// No job waits for one that holds nothing, so it can be held back for fairness.
 		return !ds.hasEarlierCompetitor(j, arrival) && ds.isSafe(j, expanded)
@@ -27,9 +30,9 @@ func (ds *declarations) admits(j *job, expanded []Claim, arrival Index) bool {
 }
 
 // hasEarlierCompetitor reports whether a job that competes with j has an earlier deferred request.
-func (ds *declarations) hasEarlierCompetitor(j *job, arrival Index) bool {
+func (ds *declarations) hasEarlierCompetitor(j *job, arrival lockcmd.Index) bool {
 	for _, d := range ds.deferred {
-		if !d.arrival.before(arrival) {
+		if !d.arrival.Before(arrival) {
 			break
 		}
 		ds.t.meter.add(1)
@@ -41,21 +44,21 @@ func (ds *declarations) hasEarlierCompetitor(j *job, arrival Index) bool {
 }
 
 // deferredBefore returns the job's first deferred request if that arrived before the given index, or nil.
-func (j *job) deferredBefore(arrival Index) *request {
-	if r := j.firstDeferred; r != nil && r.arrival.before(arrival) {
+func (j *job) deferredBefore(arrival lockcmd.Index) *request {
+	if r := j.firstDeferred; r != nil && r.arrival.Before(arrival) {
 		return r
 	}
 	return nil
 }
 
 // competes reports whether one of two claims on a name can make the other wait.
-func competes(a, b Claim) bool { return !compatible[a.Mode][b.Mode] || a.Take > 0 && b.Take > 0 }
+func competes(a, b lockcmd.Claim) bool { return !a.Mode.Compatible(b.Mode) || a.Take > 0 && b.Take > 0 }
 
 // isSafe reports whether the claims fit now, and j could still finish if they were allocated to it.
-func (ds *declarations) isSafe(j *job, expanded []Claim) bool {
+func (ds *declarations) isSafe(j *job, expanded []lockcmd.Claim) bool {
 	ds.t.meter.add(lookupSteps*len(expanded) + len(j.needs))
 	for _, c := range expanded {
-		if n := j.need(c.Name); !n.fits(n.held.plus(c)) {
+		if n := j.need(c.Name); !n.fits(n.held.SumClaims(c)) {
 			return false
 		}
 	}
@@ -63,9 +66,9 @@ func (ds *declarations) isSafe(j *job, expanded []Claim) bool {
 }
 
 // fits reports whether the allocations of the other jobs leave room for this one to hold total.
-func (n *need) fits(total Claim) bool {
+func (n *need) fits(total lockcmd.Claim) bool {
 	conflicts := n.resource.modes.conflicting(total.Mode)
-	if !compatible[total.Mode][n.held.Mode] {
+	if !total.Mode.Compatible(n.held.Mode) {
 		conflicts--
 	}
 	return conflicts == 0 && (total.Take == 0 || n.resource.taken-int64(n.held.Take)+int64(total.Take) <= int64(n.Permits))
@@ -87,11 +90,11 @@ func (ds *declarations) canFinish(j *job) bool {
 }
 
 // canFinishWith reports whether j could finish if the claims were added to its allocation.
-func (ds *declarations) canFinishWith(j *job, expanded []Claim) bool {
-	summary, claims := ds.currentSummary(), make([]banker.Claim, 0, MaxDeclaredNames)
+func (ds *declarations) canFinishWith(j *job, expanded []lockcmd.Claim) bool {
+	summary, claims := ds.currentSummary(), make([]banker.Claim, 0, lockcmd.MaxDeclaredNames)
 	for _, c := range expanded {
 		if res := j.need(c.Name).resource; res.isShared() {
-			claims = append(claims, banker.Claim{Name: res.index, Amount: c.amount()})
+			claims = append(claims, banker.Claim{Name: res.index, Amount: amountOf(c)})
 		}
 	}
 	ok, steps := summary.CanFinishWith(j.index, claims)
@@ -123,7 +126,7 @@ func (ds *declarations) currentSummary() *banker.Summary {
 		j.index = i
 		ds.t.meter.add(entrySteps * (1 + len(j.needs)))
 	}
-	ds.t.meter.add(s.Load(&compatible, len(ds.jobs), names, ds.sharedNeeds))
+	ds.t.meter.add(s.Load(&lockcmd.Compatibility, len(ds.jobs), names, ds.sharedNeeds))
 	s.valid, s.batch = true, ds.t.at.Entry
 	return &s.Summary
 }
@@ -134,7 +137,7 @@ func (ds *declarations) sharedNeeds(yield func(banker.Need) bool) {
 		for i := range j.needs {
 			n := &j.needs[i]
 			if n.resource.isShared() &&
-				!yield(banker.Need{Job: j.index, Name: n.resource.index, Declared: n.amount(), Held: n.held.amount(), Permits: n.Permits}) {
+				!yield(banker.Need{Job: j.index, Name: n.resource.index, Declared: amountOf(n.Claim), Held: amountOf(n.held), Permits: n.Permits}) {
 				return
 			}
 		}
@@ -143,4 +146,4 @@ func (ds *declarations) sharedNeeds(yield func(banker.Need) bool) {
 
 func (res *resource) isShared() bool { return len(res.needs) > 1 }
 
-func (c Claim) amount() banker.Amount { return banker.Amount{Mode: uint8(c.Mode), Take: c.Take} }
+func amountOf(c lockcmd.Claim) banker.Amount { return banker.Amount{Mode: uint8(c.Mode), Take: c.Take} }

@@ -5,13 +5,15 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // diner is a job that acquires its steps one at a time, and then releases them all.
 type diner struct {
-	declaration *Declaration
-	steps       []Claim
-	held        []GrantRef
+	declaration *lockcmd.Declaration
+	steps       []lockcmd.Claim
+	held        []lockcmd.GrantRef
 	waiting     bool
 	aborted     bool
 	meals       int
@@ -30,10 +32,10 @@ func dine(t *testing.T, rng *rand.Rand, diners []*diner, nested bool) (victims i
 func dineUntil(t *testing.T, rng *rand.Rand, f *fixture, diners []*diner, nested bool, done func(*fixture) bool) (victims int) {
 	t.Helper()
 	for idle := 0; !done(f); {
-		var commands []Command
+		var commands []lockcmd.Command
 		for _, i := range rng.Perm(len(diners)) {
 			if d := diners[i]; !d.waiting && d.meals < 5 && (commands == nil || rng.IntN(2) == 0) {
-				commands = append(commands, d.next(SessionID(i+1), nested)...)
+				commands = append(commands, d.next(lockcmd.SessionID(i+1), nested)...)
 			}
 		}
 		idle++
@@ -43,7 +45,7 @@ func dineUntil(t *testing.T, rng *rand.Rand, f *fixture, diners []*diner, nested
 			t.Fatalf("undetected deadlock:\n%s", f.Dump())
 		}
 		effects := f.apply(commands)
-		if i := slices.IndexFunc(effects.Results, func(r Result) bool { return r.Outcome == Rejected }); i >= 0 {
+		if i := slices.IndexFunc(effects.Results, func(r lockcmd.Result) bool { return r.Outcome == lockcmd.Rejected }); i >= 0 {
 			t.Fatalf("%+v returned %+v", commands[i], effects.Results[i])
 		}
 		victims += observe(diners, effects.Events)
@@ -56,33 +58,33 @@ func dineUntil(t *testing.T, rng *rand.Rand, f *fixture, diners []*diner, nested
 }
 
 // observe passes the outcomes of requests to their jobs, and returns the number of victims.
-func observe(diners []*diner, events []Event) (victims int) {
+func observe(diners []*diner, events []lockcmd.Event) (victims int) {
 	for _, e := range events {
-		if e.Kind != EventGranted && e.Kind != EventOutcome {
+		if e.Kind != lockcmd.EventGranted && e.Kind != lockcmd.EventOutcome {
 			continue
 		}
 		d := diners[e.Session-1]
-		d.waiting, d.aborted = false, e.Outcome == DeadlockVictim
+		d.waiting, d.aborted = false, e.Outcome == lockcmd.DeadlockVictim
 		if d.aborted {
 			victims++
 		} else {
-			d.held = append(d.held, GrantRef{Grant: e.Grant.ID})
+			d.held = append(d.held, lockcmd.GrantRef{Grant: e.Grant.ID})
 		}
 	}
 	return victims
 }
 
-func (d *diner) next(s SessionID, nested bool) (commands []Command) {
+func (d *diner) next(s lockcmd.SessionID, nested bool) (commands []lockcmd.Command) {
 	if n := len(d.held); n < len(d.steps) && !d.aborted {
-		a := &Acquire{Caller: Caller{Session: s}, Claims: d.steps[n : n+1], WaitLimit: day}
+		a := &lockcmd.Acquire{Caller: lockcmd.Caller{Session: s}, Claims: d.steps[n : n+1], WaitLimit: day}
 		a.Declaration, d.waiting = d.declaration, true
 		if nested {
 			a.Owner, a.Parents = fmt.Sprint(n), d.held
 		}
-		return []Command{a}
+		return []lockcmd.Command{a}
 	}
 	for _, ref := range d.held {
-		commands = append(commands, &Release{Caller: Caller{Session: s}, Grant: ref.Grant})
+		commands = append(commands, &lockcmd.Release{Caller: lockcmd.Caller{Session: s}, Grant: ref.Grant})
 	}
 	if !d.aborted {
 		d.meals++
@@ -98,10 +100,10 @@ func TestDiningPhilosophers(t *testing.T) {
 		for seed := range 60 {
 			diners := make([]*diner, 2+seed%5)
 			for i := range diners {
-				forks := []Claim{{Name: fmt.Sprint("forks/", i), Mode: X}, {Name: fmt.Sprint("forks/", (i+1)%len(diners)), Mode: X}}
+				forks := []lockcmd.Claim{{Name: fmt.Sprint("forks/", i), Mode: lockcmd.X}, {Name: fmt.Sprint("forks/", (i+1)%len(diners)), Mode: lockcmd.X}}
 				diners[i] = (&diner{steps: forks})
 				if declared {
-					diners[i].declaration = &Declaration{ID: fmt.Sprint(i), Claims: forks}
+					diners[i].declaration = &lockcmd.Declaration{ID: fmt.Sprint(i), Claims: forks}
 				}
 			}
 			victims += dine(t, rand.New(rand.NewPCG(uint64(seed), 1)), diners, seed%2 == 0)
@@ -116,12 +118,12 @@ func TestDiningPhilosophers(t *testing.T) {
 // randomDiners returns jobs that use all modes, a hierarchy and two semaphores, and declare what they use.
 func randomDiners(rng *rand.Rand, n int) (diners []*diner) {
 	for i := range n {
-		d := &diner{declaration: &Declaration{ID: fmt.Sprint(i)}}
-		declared := map[string]Claim{}
+		d := &diner{declaration: &lockcmd.Declaration{ID: fmt.Sprint(i)}}
+		declared := map[string]lockcmd.Claim{}
 		for range 2 + rng.IntN(3) {
-			c := Claim{Name: []string{"a", "a/1", "a/2", "b", "c"}[rng.IntN(5)], Mode: []Mode{X, X, S, S, IS, IX, SIX}[rng.IntN(7)]}
+			c := lockcmd.Claim{Name: []string{"a", "a/1", "a/2", "b", "c"}[rng.IntN(5)], Mode: []lockcmd.Mode{lockcmd.X, lockcmd.X, lockcmd.S, lockcmd.S, lockcmd.IS, lockcmd.IX, lockcmd.SIX}[rng.IntN(7)]}
 			if rng.IntN(2) == 0 {
-				c = []Claim{{Name: "pool", Mode: IX, Permits: 4}, {Name: "c/pool", Mode: IX, Permits: 3}}[rng.IntN(2)]
+				c = []lockcmd.Claim{{Name: "pool", Mode: lockcmd.IX, Permits: 4}, {Name: "c/pool", Mode: lockcmd.IX, Permits: 3}}[rng.IntN(2)]
 				c.Take = 1 + rng.Uint32N(2)
 			}
 			if old := declared[c.Name]; old.Take+c.Take <= c.Permits {
@@ -155,11 +157,11 @@ func TestDeclaredJobsFinishDuringDrain(t *testing.T) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 5))
 		diners := randomDiners(rng, 2+seed%5)
 		f, batches := newFixture(len(diners)), 1+rng.IntN(8)
-		f.mustApply(t, &EnableSharding{Name: "east", IsDirectory: true}, Done)
+		f.mustApply(t, &lockcmd.EnableSharding{Name: "east", IsDirectory: true}, lockcmd.Done)
 		victims := dineUntil(t, rng, f, diners, seed%2 == 0, func(f *fixture) bool {
 			batches--
 			if batches == 0 {
-				observe(diners, f.apply([]Command{placeAt(0, Draining)}).Events)
+				observe(diners, f.apply([]lockcmd.Command{placeAt(0, lockcmd.Draining)}).Events)
 			}
 			return batches <= 0 && f.grantCount == 0
 		})
@@ -181,17 +183,17 @@ func TestDeferralHidesNoDeadlock(t *testing.T) {
 
 // isLegal reports whether each job i can hold its first progress[i] steps at the same time.
 func isLegal(diners []*diner, progress [4]int) bool {
-	var others []Claim
+	var others []lockcmd.Claim
 	taken := map[string]uint32{}
 	for i, d := range diners {
-		var own []Claim
+		var own []lockcmd.Claim
 		for _, step := range d.steps[:max(0, progress[i])] {
-			own = append(own, expandClaims(nil, []Claim{step})...)
+			own = append(own, lockcmd.ExpandClaims(nil, []lockcmd.Claim{step})...)
 		}
 		for _, c := range own {
 			taken[c.Name] += c.Take
 			if taken[c.Name] > c.Permits ||
-				slices.ContainsFunc(others, func(o Claim) bool { return o.Name == c.Name && !o.Mode.Compatible(c.Mode) }) {
+				slices.ContainsFunc(others, func(o lockcmd.Claim) bool { return o.Name == c.Name && !o.Mode.Compatible(c.Mode) }) {
 				return false
 			}
 		}
@@ -230,8 +232,8 @@ func TestSafetyMatchesBruteForce(t *testing.T) {
 		for range 20 {
 			i := rng.IntN(len(diners))
 			d, next := diners[i], progress
-			commands := d.next(SessionID(i+1), false)
-			a, ok := commands[0].(*Acquire)
+			commands := d.next(lockcmd.SessionID(i+1), false)
+			a, ok := commands[0].(*lockcmd.Acquire)
 			if !ok {
 				f.apply(commands)
 				progress[i] = 0
@@ -242,9 +244,9 @@ func TestSafetyMatchesBruteForce(t *testing.T) {
 			safe := canAllFinish(diners, next, map[[4]int]bool{})
 			seen[kind{a.Claims[0].Take > 0, isLegal(diners, next), safe}]++
 			if safe {
-				progress, d.held = next, append(d.held, GrantRef{Grant: f.mustApply(t, a, Granted).Grant.ID})
+				progress, d.held = next, append(d.held, lockcmd.GrantRef{Grant: f.mustApply(t, a, lockcmd.Granted).Grant.ID})
 			} else {
-				f.mustApply(t, a, Held)
+				f.mustApply(t, a, lockcmd.Held)
 			}
 		}
 	}
@@ -255,11 +257,11 @@ func TestSafetyMatchesBruteForce(t *testing.T) {
 }
 
 // declared returns an acquire of the first name by a job that declares all of them in X.
-func (f *fixture) declared(id string, names ...string) *Acquire {
+func (f *fixture) declared(id string, names ...string) *lockcmd.Acquire {
 	a := f.acquireX(1, id, names[0])
-	a.Declaration = &Declaration{ID: id}
+	a.Declaration = &lockcmd.Declaration{ID: id}
 	for _, name := range names {
-		a.Declaration.Claims = append(a.Declaration.Claims, Claim{Name: name, Mode: X})
+		a.Declaration.Claims = append(a.Declaration.Claims, lockcmd.Claim{Name: name, Mode: lockcmd.X})
 	}
 	return a
 }
@@ -267,67 +269,67 @@ func (f *fixture) declared(id string, names ...string) *Acquire {
 // HF-29.7, HF-29.11
 func TestDeferredRequestDelaysOnlyNewJobs(t *testing.T) {
 	f := newFixture(1)
-	a := f.mustApply(t, f.declared("p", "a", "b"), Granted).Grant.ID
-	if got := f.mustApply(t, f.declared("q", "b", "a", "c"), Queued).Blockers; len(got) != 1 || got[0].Kind != CompetingJob || got[0].Grant != a {
+	a := f.mustApply(t, f.declared("p", "a", "b"), lockcmd.Granted).Grant.ID
+	if got := f.mustApply(t, f.declared("q", "b", "a", "c"), lockcmd.Queued).Blockers; len(got) != 1 || got[0].Kind != lockcmd.CompetingJob || got[0].Grant != a {
 		t.Errorf("got blockers %+v, want grant %d as a competitor", got, a)
 	}
-	f.mustApply(t, f.declared("r", "c"), Queued)
-	if e := f.ExplainLock(DefaultNamespace, "c", 10); !e.Waiter.Deferred || e.Waiter.Mode != X || len(e.Steps) != 2 || e.Steps[1].Blocker.Grant != a {
+	f.mustApply(t, f.declared("r", "c"), lockcmd.Queued)
+	if e := f.ExplainLock(lockcmd.DefaultNamespace, "c", 10); !e.Waiter.Deferred || e.Waiter.Mode != lockcmd.X || len(e.Steps) != 2 || e.Steps[1].Blocker.Grant != a {
 		t.Errorf("got %+v, want a chain through q to grant %d", e, a)
 	}
 	if next, err := f.PreviewRevoke(1, a, 1).Simulate(); err != nil || len(next) != 2 {
 		t.Errorf("the preview returned %+v, %v; want grants for q and r", next, err)
 	}
-	f.mustApply(t, f.acquireX(1, "undeclared", "c"), Granted)
-	f.mustApply(t, f.declared("p", "b", "a"), Granted)
+	f.mustApply(t, f.acquireX(1, "undeclared", "c"), lockcmd.Granted)
+	f.mustApply(t, f.declared("p", "b", "a"), lockcmd.Granted)
 }
 
 // HF-29.5, HF-29.10
 func TestInvalidDeclaredRequestsChangeNothing(t *testing.T) {
 	f := newFixture(1)
-	for i := range DefaultTuning.Declarations {
-		f.mustApply(t, f.declared(fmt.Sprint(i), fmt.Sprint("n/", i), "b"), Granted)
+	for i := range lockcmd.DefaultTuning.Declarations {
+		f.mustApply(t, f.declared(fmt.Sprint(i), fmt.Sprint("n/", i), "b"), lockcmd.Granted)
 	}
 	undeclared, nested := f.declared("0", "n/0", "b"), f.declared("1", "b", "n/1")
-	undeclared.Claims[0].Name, nested.Parents = "b/1", []GrantRef{{Grant: 1}}
-	for want, a := range map[Cause]*Acquire{
-		*newCause(ClaimNotDeclared, "b/1", int64(X)): undeclared,
-		{Code: MixedDeclarations}:                    nested,
-		{Code: DeclarationIDInUse}:                   f.declared("0", "b"),
-		*newCause(TooManyDeclarations, "", 256):      f.declared("new", "b"),
+	undeclared.Claims[0].Name, nested.Parents = "b/1", []lockcmd.GrantRef{{Grant: 1}}
+	for want, a := range map[lockcmd.Cause]*lockcmd.Acquire{
+		*lockcmd.NewCause(lockcmd.ClaimNotDeclared, "b/1", int64(lockcmd.X)): undeclared,
+		{Code: lockcmd.MixedDeclarations}:                                    nested,
+		{Code: lockcmd.DeclarationIDInUse}:                                   f.declared("0", "b"),
+		*lockcmd.NewCause(lockcmd.TooManyDeclarations, "", 256):              f.declared("new", "b"),
 	} {
 		for range 2 { // the second result is a replay
-			if got := f.mustApply(t, a, Rejected).Cause; got == nil || *got != want {
+			if got := f.mustApply(t, a, lockcmd.Rejected).Cause; got == nil || *got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		}
 	}
-	f.restored(t).mustHold(t, DefaultTuning.Declarations)
+	f.restored(t).mustHold(t, lockcmd.DefaultTuning.Declarations)
 }
 
 // BenchmarkAdmission retests 127 deferred requests at the limits of HF-29.10. Each test fails only after it
 // has removed a chain of 128 other jobs, in the least favorable order.
 func BenchmarkAdmission(b *testing.B) {
 	f := newFixture(1)
-	acquire := func(id string, want Outcome, names ...string) {
-		for len(names) < MaxDeclaredNames {
+	acquire := func(id string, want lockcmd.Outcome, names ...string) {
+		for len(names) < lockcmd.MaxDeclaredNames {
 			names = append(names, fmt.Sprint("-", id, "-", len(names)))
 		}
 		f.mustApply(b, f.declared(id, names...), want)
 	}
 	for i := range 128 {
-		acquire(fmt.Sprint("chain", i), Granted, fmt.Sprint("c", i), fmt.Sprint("c", i+1))
+		acquire(fmt.Sprint("chain", i), lockcmd.Granted, fmt.Sprint("c", i), fmt.Sprint("c", i+1))
 	}
-	acquire("holder", Granted, "x", "y")
+	acquire("holder", lockcmd.Granted, "x", "y")
 	for i := range 127 {
 		id := fmt.Sprint("job", i)
-		acquire(id, Granted, id, "x", "y")
+		acquire(id, lockcmd.Granted, id, "x", "y")
 	}
 	for i := range 127 {
 		id := fmt.Sprint("job", i)
-		acquire(id, Queued, "y", "x", id)
+		acquire(id, lockcmd.Queued, "y", "x", id)
 	}
-	state, used := &f.namespaces[DefaultNamespace].declarations, cpuTime()
+	state, used := &f.namespaces[lockcmd.DefaultNamespace].declarations, cpuTime()
 	for b.Loop() {
 		state.changed, state.summary.valid = true, false
 		f.apply(nil)
@@ -338,18 +340,18 @@ func BenchmarkAdmission(b *testing.B) {
 // HF-29.8: an admission can stall a job, and the deadlock that this hides must not wait for another batch.
 func TestAdmissionThatStallsJobRevealsDeadlock(t *testing.T) {
 	f := newFixture(3)
-	declared := func(s SessionID, id string) *Acquire {
+	declared := func(s lockcmd.SessionID, id string) *lockcmd.Acquire {
 		c := f.acquireX(s, "", "a")
-		c.Declaration = &Declaration{ID: id, Claims: c.Claims}
+		c.Declaration = &lockcmd.Declaration{ID: id, Claims: c.Claims}
 		return c
 	}
-	first := f.mustApply(t, declared(1, "p"), Granted).Grant.ID
-	f.mustApply(t, declared(2, "q"), Queued)
-	f.mustApply(t, f.acquireX(3, "", "a"), Queued)
-	f.mustApply(t, declared(3, "r"), Queued)
+	first := f.mustApply(t, declared(1, "p"), lockcmd.Granted).Grant.ID
+	f.mustApply(t, declared(2, "q"), lockcmd.Queued)
+	f.mustApply(t, f.acquireX(3, "", "a"), lockcmd.Queued)
+	f.mustApply(t, declared(3, "r"), lockcmd.Queued)
 
 	// Session 3 gets a without a declaration. Then q is admitted and waits for it, while r is deferred behind q.
-	f.mustApply(t, &Release{Caller: f.caller(1, 0), Grant: first}, Done)
+	f.mustApply(t, &lockcmd.Release{Caller: f.caller(1, 0), Grant: first}, lockcmd.Done)
 	if waiting := f.Status().Waiting; waiting != 1 {
 		t.Errorf("%d requests wait, want only that of q:\n%s", waiting, f.Dump())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Request deduplication (HF-7). Each session caches the final results of its recent requests and
@@ -16,7 +17,7 @@ import (
 
 // deduplicate applies the caller's acknowledgement and looks up its request ID. It returns true if
 // that has determined the result, because the command is a retry or its ID is stale or reused.
-func (t *Table) deduplicate(s *session, c *Caller, digest uint64, kind dedupKind) bool {
+func (t *Table) deduplicate(s *session, c *lockcmd.Caller, digest uint64, kind dedupKind) bool {
 	t.acknowledge(s, c.Acked)
 	if c.Request == 0 {
 		return false
@@ -26,7 +27,7 @@ func (t *Table) deduplicate(s *session, c *Caller, digest uint64, kind dedupKind
 		case entry.kind == dedupEarlyCancel && kind == dedupWaitable:
 			t.replay(entry)
 		case entry.digest != digest || entry.kind == dedupEarlyCancel:
-			t.reject(RequestIDReused)
+			t.reject(lockcmd.RequestIDReused)
 		default:
 			t.replay(entry)
 		}
@@ -35,7 +36,7 @@ func (t *Table) deduplicate(s *session, c *Caller, digest uint64, kind dedupKind
 	if r := s.waitsByID[c.Request]; r != nil {
 		switch {
 		case r.digest != digest:
-			t.reject(RequestIDReused)
+			t.reject(lockcmd.RequestIDReused)
 		case !r.isQueued():
 			t.finishAbortedNow(r)
 		default:
@@ -44,7 +45,7 @@ func (t *Table) deduplicate(s *session, c *Caller, digest uint64, kind dedupKind
 		return true
 	}
 	if c.Request <= s.floor {
-		t.reject(StaleRequest)
+		t.reject(lockcmd.StaleRequest)
 		t.result.Floor = s.floor
 		return true
 	}
@@ -61,12 +62,12 @@ func (t *Table) replay(entry *dedupEntry) {
 	if entry.grantID == 0 {
 		return
 	}
-	r.Grant = GrantInfo{ID: entry.grantID, Token: entry.token()}
+	r.Grant = lockcmd.GrantInfo{ID: entry.grantID, Token: entry.token()}
 	if entry.grant == 0 {
 		return
 	}
 	switch g := t.store.grants.At(entry.grant); {
-	case g.ended != NotEnded:
+	case g.ended != lockcmd.NotEnded:
 		r.Ended, r.Detail = g.ended, g.detail
 	case g.isEnding():
 		r.Ended, r.Detail = g.endReason()
@@ -76,11 +77,11 @@ func (t *Table) replay(entry *dedupEntry) {
 	}
 }
 
-func (entry *dedupEntry) token() Token {
+func (entry *dedupEntry) token() lockcmd.Token {
 	if entry.details != nil {
 		return entry.details.token
 	}
-	return Token(entry.grantID)
+	return lockcmd.Token(entry.grantID)
 }
 
 func (entry *dedupEntry) detail() string {
@@ -90,14 +91,14 @@ func (entry *dedupEntry) detail() string {
 	return ""
 }
 
-func (entry *dedupEntry) quota() QuotaLimit {
+func (entry *dedupEntry) quota() lockcmd.QuotaLimit {
 	if entry.details != nil {
 		return entry.details.quota
 	}
-	return QuotaLimit{}
+	return lockcmd.QuotaLimit{}
 }
 
-func (entry *dedupEntry) cause() *Cause {
+func (entry *dedupEntry) cause() *lockcmd.Cause {
 	if entry.details != nil {
 		return entry.details.cause
 	}
@@ -106,14 +107,14 @@ func (entry *dedupEntry) cause() *Cause {
 
 // setDetails stores the rarely used fields. It allocates only if one of them differs from the
 // default.
-func (entry *dedupEntry) setDetails(token Token, detail string, quota QuotaLimit, cause *Cause) {
-	if token != Token(entry.grantID) || detail != "" || quota.Resource != NoResource || cause != nil {
+func (entry *dedupEntry) setDetails(token lockcmd.Token, detail string, quota lockcmd.QuotaLimit, cause *lockcmd.Cause) {
+	if token != lockcmd.Token(entry.grantID) || detail != "" || quota.Resource != lockcmd.NoResource || cause != nil {
 		entry.details = &dedupDetails{token, strings.Clone(detail), quota, cause}
 	}
 }
 
 // recordResult caches the current result if the command has a request ID (HF-7.2).
-func (t *Table) recordResult(s *session, c *Caller, digest uint64, kind dedupKind) {
+func (t *Table) recordResult(s *session, c *lockcmd.Caller, digest uint64, kind dedupKind) {
 	if c.Request == 0 {
 		return
 	}
@@ -121,13 +122,13 @@ func (t *Table) recordResult(s *session, c *Caller, digest uint64, kind dedupKin
 }
 
 // addDedupEntry caches a result. This may evict an older one, even from another session.
-func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind, r *Result) {
+func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind, r *lockcmd.Result) {
 	entry := t.store.newDedupEntry()
 	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
 	entry.outcome, entry.rejection, entry.ended = r.Outcome, r.Rejection, r.Ended
 	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
 	if t.isV0() && r.Cause != nil {
-		entry.setDetails(r.Grant.Token, r.Cause.textV0(), r.Quota, nil)
+		entry.setDetails(r.Grant.Token, causeTextV0(r.Cause), r.Quota, nil)
 	} else {
 		entry.setDetails(r.Grant.Token, r.Detail, r.Quota, r.Cause)
 	}
@@ -152,7 +153,7 @@ func (t *Table) attachDedupEntry(s *session, entry *dedupEntry) {
 	s.maxDedupID = max(s.maxDedupID, entry.request)
 	s.dedup.PushBack(dedupRef(entry.slot), &entry.links, t.dedupLinks(s.dedup.Last))
 	t.dedupIndex.Add(dedupHash(s, entry.request), entry.slot)
-	s.tenant.charge(Usage{Results: 1, Bytes: entry.bytes()})
+	s.tenant.charge(lockcmd.Usage{Results: 1, Bytes: entry.bytes()})
 	if s.dedup.Len == 1 {
 		for _, a := range &s.tenant {
 			t.addToPool(a, s)
@@ -164,7 +165,9 @@ func (t *Table) dedupLinks(n dedupRef) *list.ChainLinks[dedupRef] { return &t.st
 
 // tracksGrant reports whether a replay needs the grant's current state. The entry of a final
 // release does not, because it stores the end reason itself.
-func (entry *dedupEntry) tracksGrant() bool { return entry.grantID != 0 && entry.ended == NotEnded }
+func (entry *dedupEntry) tracksGrant() bool {
+	return entry.grantID != 0 && entry.ended == lockcmd.NotEnded
+}
 
 // retainGrant keeps g allocated for as long as the entry exists.
 func (t *Table) retainGrant(entry *dedupEntry, g *grant) {
@@ -192,7 +195,7 @@ func (t *Table) dropDedupEntry(s *session, entry *dedupEntry) {
 	t.meter.add(entrySteps)
 	s.dedup.Remove(&entry.links, t.dedupLinks(entry.links.Prev), t.dedupLinks(entry.links.Next))
 	t.dedupIndex.Remove(dedupHash(s, entry.request), entry.slot)
-	s.tenant.charge(Usage{Results: -1, Bytes: -entry.bytes()})
+	s.tenant.charge(lockcmd.Usage{Results: -1, Bytes: -entry.bytes()})
 	t.store.dropDedupEntry(entry)
 	if grant != 0 {
 		g := t.store.grants.At(grant)

@@ -1,5 +1,7 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // Limits on the unacknowledged results of a namespace or principal (HF-16.2).
 //
 // Rejecting commands cannot bound these results, because renewals and releases must succeed and a
@@ -46,7 +48,7 @@ func (t *Table) limitResults(s *session, size int64) {
 		t.limitResultsV0(s)
 		return
 	}
-	before := [scopeCount]int64{s.tenant[NamespaceScope].Bytes - size, s.tenant[PrincipalScope].Bytes - size}
+	before := [lockcmd.ScopeCount]int64{s.tenant[lockcmd.NamespaceScope].Bytes - size, s.tenant[lockcmd.PrincipalScope].Bytes - size}
 	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
 		t.evictOldestEntry(s)
 	}
@@ -67,7 +69,7 @@ func (t *Table) hasTooManyResults(a *account) bool {
 	}
 	// Without a quota only principals are limited, because a client can use any number of namespaces.
 	return a.Results > reserved &&
-		(t.isOutOfBytes(a, 0) || a.scope == PrincipalScope && (t.globals.memoryFull || a.Results > int64(t.tuning.MaxResults)))
+		(t.isOutOfBytes(a, 0) || a.scope == lockcmd.PrincipalScope && (t.globals.memoryFull || a.Results > int64(t.tuning.MaxResults)))
 }
 
 // oldestInPool returns the session with the account's oldest result. Among results of the same

@@ -5,15 +5,17 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-7.1, HF-7.2: deduplication matches a simple model for random request IDs and acknowledgements.
 func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 	const entries = 40
 	rng := rand.New(rand.NewPCG(7, 7))
-	table := NewWithTuning(Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: entries, RetainedSessions: 10})
-	table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
-		&OpenSession{Namespace: DefaultNamespace, TTL: day}, &OpenSession{Namespace: DefaultNamespace, TTL: day},
+	table := NewWithTuning(lockcmd.Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: entries, RetainedSessions: 10})
+	table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: []lockcmd.Command{
+		&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day}, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day},
 	}})
 	first := map[uint64]uint64{} // Raft index of each original result
 	var order []uint64           // cached IDs in completion order
@@ -40,21 +42,21 @@ func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 		floor = max(floor, acked)
 		order = slices.DeleteFunc(order, func(id uint64) bool { return id <= acked })
 
-		caller := Caller{Session: 1, Request: id, Acked: acked}
-		got := table.Apply(Batch{Index: index, Version: 1, Commands: []Command{
-			&Release{Caller: caller, Grant: 9}, &Release{Caller: Caller{Session: 2, Request: id}, Grant: 9},
+		caller := lockcmd.Caller{Session: 1, Request: id, Acked: acked}
+		got := table.Apply(lockcmd.Batch{Index: index, Version: 1, Commands: []lockcmd.Command{
+			&lockcmd.Release{Caller: caller, Grant: 9}, &lockcmd.Release{Caller: lockcmd.Caller{Session: 2, Request: id}, Grant: 9},
 		}}).Results[0]
 		switch at := slices.Index(order, id); {
 		case at >= 0:
-			if got.Rejection != NotHolder || got.First != first[id] {
+			if got.Rejection != lockcmd.NotHolder || got.First != first[id] {
 				t.Fatalf("index %d: request %d should replay the result from index %d, got %+v", index, id, first[id], got)
 			}
 		case id <= floor:
-			if got.Rejection != StaleRequest || got.Floor != floor {
+			if got.Rejection != lockcmd.StaleRequest || got.Floor != floor {
 				t.Fatalf("index %d: request %d should be stale with floor %d, got %+v", index, id, floor, got)
 			}
 		default:
-			if got.Rejection != NotHolder || got.First != 0 {
+			if got.Rejection != lockcmd.NotHolder || got.First != 0 {
 				t.Fatalf("index %d: request %d is new, got %+v", index, id, got)
 			}
 			first[id], order = index, append(order, id)
@@ -75,10 +77,10 @@ func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 func TestRestoredTablePurgesAtSameRate(t *testing.T) {
 	f := newFixture(5000)
 	for n := range 5000 {
-		try := func() Command {
-			return &Acquire{Caller: f.caller(SessionID(n+1), day), Claims: []Claim{{Name: "a", Mode: X}}}
+		try := func() lockcmd.Command {
+			return &lockcmd.Acquire{Caller: f.caller(lockcmd.SessionID(n+1), day), Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}}
 		}
-		f.apply([]Command{try(), try()})
+		f.apply([]lockcmd.Command{try(), try()})
 	}
 	f.index = 2 * day
 	for range 12 {
@@ -88,7 +90,7 @@ func TestRestoredTablePurgesAtSameRate(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.apply(nil)
-		restored.Apply(Batch{Index: f.index, Stamp: Millis(f.index), Version: 1})
+		restored.Apply(lockcmd.Batch{Index: f.index, Stamp: lockcmd.Millis(f.index), Version: 1})
 		if restored.Hash() != f.Hash() {
 			t.Fatal("restored table diverged")
 		}

@@ -5,19 +5,12 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-func (i Index) String() string { return fmt.Sprintf("%d.%d", i.Entry, i.Offset) }
-
-func (c Claim) String() string {
-	if c.takesPermits() {
-		return fmt.Sprintf("%s:%d/%d", c.Name, c.Take, c.Permits)
-	}
-	return c.Name + ":" + c.Mode.String()
-}
-
 // formatOwner formats an owner as "s1" or "s1/key".
-func formatOwner(s SessionID, key string) string {
+func formatOwner(s lockcmd.SessionID, key string) string {
 	if key == "" {
 		return fmt.Sprintf("s%d", s)
 	}
@@ -28,7 +21,7 @@ func formatOwner(s SessionID, key string) string {
 func (t *Table) String() string {
 	var b strings.Builder
 	for _, ns := range t.namespacesByName() {
-		if ns.name != DefaultNamespace && ns.names.len() > 0 {
+		if ns.name != lockcmd.DefaultNamespace && ns.names.len() > 0 {
 			fmt.Fprintf(&b, "namespace %s\n", ns.name)
 		}
 		for l := range ns.names.ascend("", "") {
@@ -97,7 +90,7 @@ func (t *Table) Dump() string {
 	if t.inGrace() {
 		fmt.Fprintf(&b, "grace period until %d\n", g.graceEnd)
 	}
-	if g.graceCause != NoGrace {
+	if g.graceCause != lockcmd.NoGrace {
 		fmt.Fprintf(&b, "grace cause %s\n", g.graceCause)
 	}
 	if g.term != (termState{}) {
@@ -183,21 +176,10 @@ func (t *Table) dumpSession(b *strings.Builder, s *session) {
 
 func (r *request) dump() string {
 	overtakers := slices.Clone(r.overtakers)
-	slices.SortFunc(overtakers, Index.compare)
+	slices.SortFunc(overtakers, lockcmd.Index.Compare)
 	return fmt.Sprintf("%s id=%d claims=%v converts=%d until=%d prio=%d conversion=%v limit=%v passers=%v groups=%v",
 		formatOwner(r.session.id, r.ownerKey), r.id, r.named, r.converts, r.deadline, r.priority, r.pureConversion, r.starved,
 		overtakers, r.groups)
-}
-
-func (i Index) compare(j Index) int {
-	switch {
-	case i.before(j):
-		return -1
-	case j.before(i):
-		return 1
-	default:
-		return 0
-	}
 }
 
 func (t *Table) grantsByID() []*grant {

@@ -1,16 +1,19 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/policy"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
 
 // advanceTime advances cluster time and fires the timers that are due. The batch's renewals are
 // applied first, so they win over an expiry in the same batch (HF-2.8). Timers that exceed the batch's
 // steps fire in the next one, which is safe because an expiry may be late (HF-2.7).
-func (t *Table) advanceTime(stamp Millis, commands []Command) {
+func (t *Table) advanceTime(stamp lockcmd.Millis, commands []lockcmd.Command) {
 	t.globals.time = max(t.globals.time, stamp)
-	t.allowed.expiryStart = t.meter.steps // for the review that BeginTerm may start
+	t.allowed.expiryStart = t.meter.steps // for the review that lockcmd.BeginTerm may start
 	for _, c := range commands {
 		if c.MinVersion() <= t.batchVersion {
-			c.keepAlive(t)
+			t.keepAlive(c)
 		}
 	}
 	t.allowed.expiryStart = t.meter.steps
@@ -30,30 +33,30 @@ func (t *Table) fireTimer(d *timer) {
 	//exhaustive:enforce
 	switch d.kind {
 	case sessionTimer:
-		s := t.sessions[SessionID(d.id.Entry)]
+		s := t.sessions[lockcmd.SessionID(d.id.Entry)]
 		if s.deadline != d.at { // renewed since the timer was set
 			t.deadlines.set(d, s.deadline)
 			return
 		}
-		t.endSession(s, SessionTTLExpired, "")
+		t.endSession(s, lockcmd.SessionTTLExpired, "")
 		t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id, session: s})
 	case leaseTimer, maxHoldTimer:
 		t.deadlines.remove(d)
 		t.meter.add(entitySteps)
-		switch g := t.grant(GrantID(d.id.Entry)); {
+		switch g := t.grant(lockcmd.GrantID(d.id.Entry)); {
 		case t.isV0() && g.isEnding():
 		case !g.session().alive(): // Restore would set the timer again unless the grant itself is ending
 			t.setEnding(g, g.session().ended, g.session().detail)
 		case d.kind == leaseTimer:
-			t.scheduleEnd(g, LeaseExpired, "")
+			t.scheduleEnd(g, lockcmd.LeaseExpired, "")
 		case d.at == g.maxHoldEnd():
-			t.scheduleEnd(g, MaxHoldExpired, "")
+			t.scheduleEnd(g, lockcmd.MaxHoldExpired, "")
 		default:
-			t.scheduleEnd(g, RevokedByOperator, g.notice.Reason)
+			t.scheduleEnd(g, lockcmd.RevokedByOperator, g.notice.Reason)
 		}
 	case tombstoneTimer:
 		t.deadlines.remove(d)
-		ts := t.tombstones[GrantID(d.id.Entry)]
+		ts := t.tombstones[lockcmd.GrantID(d.id.Entry)]
 		t.store.touch(ts.header())
 		ts.expired = true
 		t.enqueueBacklog(ts.ns, &backlogItem{kind: itemEndTombstone, grant: ts.grant, tombstone: ts})
@@ -65,19 +68,19 @@ func (t *Table) fireTimer(d *timer) {
 }
 
 // scheduleEnd marks a grant as ending and schedules its removal in the backlog.
-func (t *Table) scheduleEnd(g *grant, reason EndReason, detail string) {
+func (t *Table) scheduleEnd(g *grant, reason lockcmd.EndReason, detail string) {
 	t.setEnding(g, reason, detail)
 	t.enqueueBacklog(g.session().ns, &backlogItem{kind: itemEndGrant, grant: g.id})
 }
 
-func (t *Table) extendIfAlive(id SessionID, principal string) {
+func (t *Table) extendIfAlive(id lockcmd.SessionID, principal string) {
 	if s := t.session(id); s != nil && s.alive() && s.principal == principal {
 		t.extendSession(s)
 	}
 }
 
 // extendCaller renews the caller's session if it is in the expected namespace.
-func (t *Table) extendCaller(c *Caller, namespace string) {
+func (t *Table) extendCaller(c *lockcmd.Caller, namespace string) {
 	if t.session(c.Session).inNamespace(namespace) {
 		t.extendIfAlive(c.Session, c.Principal)
 	}
@@ -85,7 +88,7 @@ func (t *Table) extendCaller(c *Caller, namespace string) {
 
 // renewBeforeExpiry extends a lease before the batch's timers fire, provided that the Renew is
 // authorized and is not a retry.
-func (t *Table) renewBeforeExpiry(c *Renew) {
+func (t *Table) renewBeforeExpiry(c *lockcmd.Renew) {
 	s := t.session(c.Session)
 	if !s.inNamespace(c.Namespace) || !s.alive() || s.principal != c.Principal {
 		return
@@ -107,7 +110,7 @@ func (t *Table) renewBeforeExpiry(c *Renew) {
 
 // NextDeadline returns the earliest cluster time at which something may expire. ok is false if
 // nothing depends on time advancing.
-func (t *Table) NextDeadline() (at Millis, ok bool) {
+func (t *Table) NextDeadline() (at lockcmd.Millis, ok bool) {
 	switch {
 	case t.inGrace() && (len(t.deadlines) == 0 || t.globals.graceEnd < t.deadlines[0].at):
 		return t.globals.graceEnd, true
@@ -125,7 +128,7 @@ func (t *Table) NextDeadline() (at Millis, ok bool) {
 func (t *Table) refreshFirstTimer() {
 	for len(t.deadlines) > 0 && t.deadlines[0].kind == sessionTimer {
 		d := t.deadlines[0].timer
-		s := t.sessions[SessionID(d.id.Entry)]
+		s := t.sessions[lockcmd.SessionID(d.id.Entry)]
 		if s.deadline == d.at {
 			return
 		}

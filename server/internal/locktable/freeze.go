@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -15,7 +16,7 @@ type FreezeView struct {
 	Prefix    string
 	Reason    string
 	Principal string
-	Since     Millis
+	Since     lockcmd.Millis
 }
 
 // frozenPrefix is the entity of a freeze.
@@ -26,12 +27,12 @@ type frozenPrefix struct {
 }
 
 // stops reports whether a named claim would lock a name under the prefix.
-func (f *frozenPrefix) stops(c Claim) bool {
-	return lockname.InSubtree(c.Name, f.Prefix) || c.Mode.Covers(S) && lockname.InSubtree(f.Prefix, c.Name)
+func (f *frozenPrefix) stops(c lockcmd.Claim) bool {
+	return lockname.InSubtree(c.Name, f.Prefix) || c.Mode.Covers(lockcmd.S) && lockname.InSubtree(f.Prefix, c.Name)
 }
 
 // firstFreeze returns the first of the named claims that is frozen and its first freeze, or nil.
-func (t *Table) firstFreeze(namespace string, named ...Claim) (Claim, *frozenPrefix) {
+func (t *Table) firstFreeze(namespace string, named ...lockcmd.Claim) (lockcmd.Claim, *frozenPrefix) {
 	for _, c := range named {
 		t.meter.visit(len(t.freezes[namespace]))
 		for _, f := range t.freezes[namespace] {
@@ -40,7 +41,7 @@ func (t *Table) firstFreeze(namespace string, named ...Claim) (Claim, *frozenPre
 			}
 		}
 	}
-	return Claim{}, nil
+	return lockcmd.Claim{}, nil
 }
 
 // isFrozen reports whether a freeze stops a request. Re-entry from a nested scope is exempt, because the
@@ -81,7 +82,7 @@ func (t *Table) findFreeze(namespace, prefix string) (at int, found bool) {
 }
 
 // freeze freezes a prefix, or replaces the reason of its freeze.
-func (t *Table) freeze(c *Freeze) {
+func (t *Table) freeze(c *lockcmd.Freeze) {
 	if !t.require(t.accessOf(c.Sender()).Allows(policy.Revoke, c.Namespace, c.Prefix)) {
 		return
 	}
@@ -107,13 +108,13 @@ func (t *Table) addFreeze(f *frozenPrefix) {
 }
 
 // thaw ends a freeze (HF-28.8).
-func (t *Table) thaw(c *Thaw) {
+func (t *Table) thaw(c *lockcmd.Thaw) {
 	if !t.require(t.accessOf(c.Sender()).Allows(policy.Revoke, c.Namespace, c.Prefix)) {
 		return
 	}
 	at, found := t.findFreeze(c.Namespace, c.Prefix)
 	if !found {
-		t.reject(NotFrozen)
+		t.reject(lockcmd.NotFrozen)
 		return
 	}
 	f := t.freezes[c.Namespace][at]
@@ -137,7 +138,7 @@ func (t *Table) Freezes(namespace string) (views []FreezeView) {
 
 // freezeOn returns the first freeze that would stop an exclusive claim on a name, or nil.
 func (t *Table) freezeOn(namespace, name string) *FreezeView {
-	if _, f := t.firstFreeze(namespace, Claim{Name: name, Mode: X}); f != nil {
+	if _, f := t.firstFreeze(namespace, lockcmd.Claim{Name: name, Mode: lockcmd.X}); f != nil {
 		return new(f.FreezeView)
 	}
 	return nil

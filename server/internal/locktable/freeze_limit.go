@@ -1,6 +1,9 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/policy"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
 
 // Limits on the number of freezes (HF-28.7). An acquire scans those of its namespace.
 //
@@ -14,15 +17,9 @@ import "github.com/holdfast-dev/holdfast/server/internal/policy"
 //
 // The cluster has the same rule with 100 times the numbers, and without the third line.
 
-// The freezes that one team can make. Before semantics version 3, they were the limits for all senders together.
-const (
-	MaxFreezesPerNamespace = 100
-	MaxFreezes             = 10_000
-)
-
 // freezeCeiling returns the total that an operator can reach, given what one team can.
 func freezeCeiling(version uint32, perTeam int) int {
-	if version < version3 {
+	if version < lockcmd.Version3 {
 		return perTeam
 	}
 	return 2 * perTeam
@@ -35,19 +32,19 @@ func teamFreezeLimit(perTeam, others int) int {
 }
 
 // checkFreezeLimits rejects the command and returns false if its sender has no room for another freeze.
-func (t *Table) checkFreezeLimits(c *Freeze) bool {
-	inNamespace, inCluster := freezeCeiling(t.batchVersion, MaxFreezesPerNamespace), freezeCeiling(t.batchVersion, MaxFreezes)
-	if access := t.accessOf(c.Sender()); t.batchVersion >= version3 && !access.Allows(policy.Revoke, policy.Wildcard, "") {
-		inNamespace, inCluster = MaxFreezesPerNamespace*7/4, MaxFreezes
+func (t *Table) checkFreezeLimits(c *lockcmd.Freeze) bool {
+	inNamespace, inCluster := freezeCeiling(t.batchVersion, lockcmd.MaxFreezesPerNamespace), freezeCeiling(t.batchVersion, lockcmd.MaxFreezes)
+	if access := t.accessOf(c.Sender()); t.batchVersion >= lockcmd.Version3 && !access.Allows(policy.Revoke, policy.Wildcard, "") {
+		inNamespace, inCluster = lockcmd.MaxFreezesPerNamespace*7/4, lockcmd.MaxFreezes
 		if !access.Allows(policy.Revoke, c.Namespace, "") {
-			inNamespace = teamFreezeLimit(MaxFreezesPerNamespace, t.foreignFreezes(access, c.Namespace))
+			inNamespace = teamFreezeLimit(lockcmd.MaxFreezesPerNamespace, t.foreignFreezes(access, c.Namespace))
 		}
-		if t.freezeCount >= MaxFreezes { // below that, the result does not matter
+		if t.freezeCount >= lockcmd.MaxFreezes { // below that, the result does not matter
 			others := 0
 			for namespace := range t.freezes {
 				others += t.foreignFreezes(access, namespace)
 			}
-			inCluster = teamFreezeLimit(MaxFreezes, others)
+			inCluster = teamFreezeLimit(lockcmd.MaxFreezes, others)
 		}
 	}
 	limit := inNamespace
@@ -57,7 +54,7 @@ func (t *Table) checkFreezeLimits(c *Freeze) bool {
 		}
 		limit = inCluster
 	}
-	t.reject(QuotaExceeded)
+	t.reject(lockcmd.QuotaExceeded)
 	t.result.Limit = uint32(limit)
 	return false
 }

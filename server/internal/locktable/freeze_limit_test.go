@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -15,26 +16,26 @@ func newFreezeTable(t *testing.T, version uint32) *Table {
 			Rules: []policy.Rule{{Actions: []string{"revoke"}, Namespace: namespace, Prefix: prefix}}}
 	}
 	table := newFixture(0).Table
-	for _, c := range []Command{&SetSemantics{Version: version}, &SetPolicy{Policy: policy.Document{Roles: []policy.Role{
-		role("a", "*", "a"), role("b", "*", "b"), role("c", "*", "c"), role("owner", DefaultNamespace, ""), role("sre", "*", ""),
+	for _, c := range []lockcmd.Command{&lockcmd.SetSemantics{Version: version}, &lockcmd.SetPolicy{Policy: policy.Document{Roles: []policy.Role{
+		role("a", "*", "a"), role("b", "*", "b"), role("c", "*", "c"), role("owner", lockcmd.DefaultNamespace, ""), role("sre", "*", ""),
 	}}}} {
-		if r := applyLatest(table, c); r.Outcome == Rejected {
+		if r := applyLatest(table, c); r.Outcome == lockcmd.Rejected {
 			t.Fatalf("%T: %+v", c, r)
 		}
 	}
 	return table
 }
 
-func applyLatest(t *Table, c Command) Result {
-	return t.Apply(Batch{Index: t.Index() + 1, Version: MaxSemanticsVersion, Commands: []Command{c}}).Results[0]
+func applyLatest(t *Table, c lockcmd.Command) lockcmd.Result {
+	return t.Apply(lockcmd.Batch{Index: t.Index() + 1, Version: lockcmd.MaxSemanticsVersion, Commands: []lockcmd.Command{c}}).Results[0]
 }
 
 // freezeUntilRefused returns the number of freezes that a principal can add to a namespace.
 func freezeUntilRefused(t *testing.T, table *Table, principal, namespace, root string) (n int) {
 	for ; ; n++ {
-		r := applyLatest(table, &Freeze{Principal: "token:" + principal, Namespace: namespace, Prefix: fmt.Sprint(root, "/", principal, "-", n)})
-		if r.Outcome == Rejected {
-			if r.Rejection != QuotaExceeded {
+		r := applyLatest(table, &lockcmd.Freeze{Principal: "token:" + principal, Namespace: namespace, Prefix: fmt.Sprint(root, "/", principal, "-", n)})
+		if r.Outcome == lockcmd.Rejected {
+			if r.Rejection != lockcmd.QuotaExceeded {
 				t.Fatalf("%s: %+v", principal, r)
 			}
 			return n
@@ -45,14 +46,14 @@ func freezeUntilRefused(t *testing.T, table *Table, principal, namespace, root s
 // HF-28.7
 func TestTeamsLeaveFreezesForOthers(t *testing.T) {
 	senders := [][2]string{{"a", "a"}, {"a2", "a"}, {"b", "b"}, {"c", "c"}, {"owner", "x"}, {"sre", "x"}}
-	for version, want := range map[uint32][]int{version2: {100, 0, 0, 0, 0, 0}, version3: {100, 0, 34, 11, 30, 25}} {
+	for version, want := range map[uint32][]int{lockcmd.Version2: {100, 0, 0, 0, 0, 0}, lockcmd.Version3: {100, 0, 34, 11, 30, 25}} {
 		table := newFreezeTable(t, version)
 		for i, s := range senders {
-			if got := freezeUntilRefused(t, table, s[0], DefaultNamespace, s[1]); got != want[i] {
+			if got := freezeUntilRefused(t, table, s[0], lockcmd.DefaultNamespace, s[1]); got != want[i] {
 				t.Errorf("version %d: %s made %d freezes, want %d", version, s[0], got, want[i])
 			}
 		}
-		if err := newFreezeTable(t, version).CheckImport(DefaultNamespace, table.ExportSettings(DefaultNamespace)); err != nil {
+		if err := newFreezeTable(t, version).CheckImport(lockcmd.DefaultNamespace, table.ExportSettings(lockcmd.DefaultNamespace)); err != nil {
 			t.Errorf("version %d: the namespace cannot move: %v", version, err)
 		}
 	}
@@ -60,15 +61,15 @@ func TestTeamsLeaveFreezesForOthers(t *testing.T) {
 
 // HF-28.7
 func TestTeamLeavesFreezesInOtherNamespaces(t *testing.T) {
-	table, total := newFreezeTable(t, version3), 0
-	for i := range MaxFreezes/MaxFreezesPerNamespace + 1 {
+	table, total := newFreezeTable(t, lockcmd.Version3), 0
+	for i := range lockcmd.MaxFreezes/lockcmd.MaxFreezesPerNamespace + 1 {
 		total += freezeUntilRefused(t, table, "a", fmt.Sprint("n", i), "a")
 	}
-	if total != MaxFreezes {
-		t.Errorf("one team made %d freezes, want %d", total, MaxFreezes)
+	if total != lockcmd.MaxFreezes {
+		t.Errorf("one team made %d freezes, want %d", total, lockcmd.MaxFreezes)
 	}
 	for _, principal := range []string{"b", "owner", "sre"} {
-		if r := applyLatest(table, &Freeze{Principal: "token:" + principal, Namespace: DefaultNamespace, Prefix: "b/" + principal}); r.Outcome == Rejected {
+		if r := applyLatest(table, &lockcmd.Freeze{Principal: "token:" + principal, Namespace: lockcmd.DefaultNamespace, Prefix: "b/" + principal}); r.Outcome == lockcmd.Rejected {
 			t.Errorf("%s: %+v", principal, r)
 		}
 	}
@@ -76,12 +77,12 @@ func TestTeamLeavesFreezesInOtherNamespaces(t *testing.T) {
 
 // HF-8.5
 func TestDeadlocksDisplaceTheReportsOfTheirOwnNamespace(t *testing.T) {
-	for name, cycle := range map[string][]CycleStep{"count": make([]CycleStep, 2), "size": make([]CycleStep, maxCycleSteps)} {
-		for version, want := range map[uint32]int{version2: 0, version3: 1} {
+	for name, cycle := range map[string][]lockcmd.CycleStep{"count": make([]lockcmd.CycleStep, 2), "size": make([]lockcmd.CycleStep, maxCycleSteps)} {
+		for version, want := range map[uint32]int{lockcmd.Version2: 0, lockcmd.Version3: 1} {
 			table := newFreezeTable(t, version)
-			table.reportDeadlock(&namespace{name: "quiet"}, cycle, Index{})
+			table.reportDeadlock(&namespace{name: "quiet"}, cycle, lockcmd.Index{})
 			for range maxDeadlockReports {
-				table.reportDeadlock(&namespace{name: "noisy"}, cycle, Index{})
+				table.reportDeadlock(&namespace{name: "noisy"}, cycle, lockcmd.Index{})
 			}
 			if got := len(table.Deadlocks("quiet", 10)); got != want || table.reports.len() > maxDeadlockReports || table.reportBytes > maxReportBytes {
 				t.Errorf("%s, version %d: kept %d of %d reports, want %d", name, version, got, table.reports.len(), want)

@@ -1,41 +1,29 @@
 package locktable
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // The grace period (HF-23.3, HF-23.10): a time without grants, in which holders that the table may have
 // forgotten reach their own deadlines.
 
-// GraceCause is the reason for a grace period. Its values are stored on disk, and equal those of holdfast.v1.GraceCause.
-type GraceCause uint8
-
-// Causes of a grace period.
-const (
-	NoGrace             GraceCause = iota
-	GraceAfterRecovery             // HF-23.1
-	GraceOfNewCluster              // it may replace a cluster that has lost all its data
-	GraceAfterLostWrite            // a sole voter has discarded a write that it may have acknowledged
-	GraceAfterRevert               // HF-6.6
-)
-
-func (c GraceCause) String() string {
-	return [...]string{"none", "recovery", "new_cluster", "lost_write", "revert"}[c]
-}
-
 func (t *Table) inGrace() bool { return t.globals.graceEnd != 0 }
 
 // GraceRemaining returns the cluster time until grants resume, or 0.
-func (t *Table) GraceRemaining() Millis { return max(0, t.globals.graceEnd-t.globals.time) }
+func (t *Table) GraceRemaining() lockcmd.Millis { return max(0, t.globals.graceEnd-t.globals.time) }
 
 // GraceCause returns the reason for the current grace period.
-func (t *Table) GraceCause() GraceCause {
+func (t *Table) GraceCause() lockcmd.GraceCause {
 	if !t.inGrace() {
-		return NoGrace
+		return lockcmd.NoGrace
 	}
-	return cmp.Or(t.globals.graceCause, GraceAfterRecovery)
+	return cmp.Or(t.globals.graceCause, lockcmd.GraceAfterRecovery)
 }
 
 // startGrace starts a grace period of the leader's length, unless the current one lasts at least as long.
-func (t *Table) startGrace(cause GraceCause) {
+func (t *Table) startGrace(cause lockcmd.GraceCause) {
 	g := &t.globals
 	if g.term.gracePeriod > t.GraceRemaining() {
 		g.graceEnd, g.graceCause = g.time+g.term.gracePeriod, cause
@@ -46,7 +34,7 @@ func (t *Table) startGrace(cause GraceCause) {
 // endGraceIfDue ends the grace period and schedules the grants that it has delayed.
 func (t *Table) endGraceIfDue() {
 	if t.inGrace() && t.GraceRemaining() == 0 {
-		t.globals.graceEnd, t.globals.graceCause = 0, NoGrace
+		t.globals.graceEnd, t.globals.graceCause = 0, lockcmd.NoGrace
 		t.reviewAllWaiters()
 	}
 }
@@ -69,7 +57,7 @@ func (t *Table) reviewAllWaiters() {
 }
 
 // endGrace ends the grace period on behalf of an administrator. The result's TTL is the time that was left.
-func (t *Table) endGrace(c *EndGrace) {
+func (t *Table) endGrace(c *lockcmd.EndGrace) {
 	if !t.requireAdmin(c) {
 		return
 	}
@@ -78,7 +66,7 @@ func (t *Table) endGrace(c *EndGrace) {
 		return
 	}
 	t.result.TTL = t.GraceRemaining()
-	t.globals.graceEnd, t.globals.graceCause = 0, NoGrace
+	t.globals.graceEnd, t.globals.graceCause = 0, lockcmd.NoGrace
 	for _, ns := range t.namespacesByName() {
 		t.reviewAndServe(ns.name)
 	}

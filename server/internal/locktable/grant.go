@@ -6,24 +6,25 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // modeOn returns the grant's named or implied mode on a name, or None.
-func (g *grant) modeOn(name string) Mode {
+func (g *grant) modeOn(name string) lockcmd.Mode {
 	t := g.table()
 	t.meter.visit(lookupSteps)
 	if g.holdsByName != nil {
 		if n := g.holdsByName[name]; n != 0 {
 			return t.holds.At(n).mode
 		}
-		return None
+		return lockcmd.None
 	}
 	for n := g.holds; n != 0; n = t.holds.At(n).next { // at most maxUnindexedHolds
 		if h := t.holds.At(n); t.lockOf(h).name == name {
 			return h.mode
 		}
 	}
-	return None
+	return lockcmd.None
 }
 
 func (g *grant) table() *Table { return g.session().ns.t }
@@ -46,12 +47,12 @@ func (g *grant) eachHold() iter.Seq[*hold] {
 
 // namedClaims appends the claims that were requested explicitly, in name order. It omits the
 // intention locks that they imply on ancestors.
-func (g *grant) namedClaims(to []Claim) []Claim {
+func (g *grant) namedClaims(to []lockcmd.Claim) []lockcmd.Claim {
 	t := g.table()
 	for n := g.holds; n != 0; {
 		h := t.holds.At(n)
 		t.meter.visit(1)
-		if h.named != None {
+		if h.named != lockcmd.None {
 			to = append(to, t.lockOf(h).claimOf(g, h.named))
 		}
 		n = h.next
@@ -61,13 +62,13 @@ func (g *grant) namedClaims(to []Claim) []Claim {
 
 // grantSpec holds the arguments of newGrant. Its options and parents are stored without copying.
 type grantSpec struct {
-	GrantOptions
+	lockcmd.GrantOptions
 	nesting
 	owner    *owner
-	named    []Claim
-	expanded []Claim
+	named    []lockcmd.Claim
+	expanded []lockcmd.Claim
 	locks    []*lock // parallel to expanded; nil where the lock does not exist yet
-	arrival  Index
+	arrival  lockcmd.Index
 
 	inherited operatorDeadline
 }
@@ -76,9 +77,9 @@ type grantSpec struct {
 // rule.
 func (t *Table) newGrant(spec *grantSpec) *grant {
 	g := t.store.newGrant()
-	g.id, g.depth, g.grantedAt = GrantID(t.nextToken()), 1, t.globals.time
+	g.id, g.depth, g.grantedAt = lockcmd.GrantID(t.nextToken()), 1, t.globals.time
 	g.owner, g.grantExtras = spec.owner, &noExtras
-	if spec.GrantOptions != (GrantOptions{}) {
+	if spec.GrantOptions != (lockcmd.GrantOptions{}) {
 		g.mutableExtras().GrantOptions = spec.GrantOptions
 	}
 	if spec.Lease > 0 {
@@ -90,7 +91,7 @@ func (t *Table) newGrant(spec *grantSpec) *grant {
 	if spec.parents != nil {
 		t.nest(g, spec.nesting, spec.expanded)
 	}
-	if g.mayLeaveTombstone() && !t.isV0() {
+	if g.MayLeaveTombstone() && !t.isV0() {
 		g.reserved = delayedClaimSize * int64(len(spec.expanded))
 	}
 	t.attachGrant(g, spec.named, spec.expanded, spec.locks)
@@ -100,7 +101,7 @@ func (t *Table) newGrant(spec *grantSpec) *grant {
 
 // attachGrant builds the derived state of a grant: its index entries, holds and timers. The
 // arguments are as in grantSpec.
-func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
+func (t *Table) attachGrant(g *grant, named, expanded []lockcmd.Claim, locks []*lock) {
 	t.grantIndex.Add(grantHash(g.id), g.slot)
 	t.grantCount++
 	s := g.session()
@@ -108,7 +109,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	if s.grants.Len == 0 {
 		s.ns.holding.PushBack(s)
 	}
-	s.tenant.charge(Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
+	s.tenant.charge(lockcmd.Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
 	t.memory.Reserved += g.reserved
 	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
 	g.owner.addGrant(g, len(expanded))
@@ -118,7 +119,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 	}
 	end := &g.holds
 	for i, c := range expanded {
-		claimed := None
+		claimed := lockcmd.None
 		if len(named) > 0 && named[0].Name == c.Name {
 			claimed, named = named[0].Mode, named[1:]
 		}
@@ -129,7 +130,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 		n, h := t.holds.Alloc()
 		h.grant, h.named = grantRef(g.slot), claimed
 		t.addHold(n, h, g.owner, l, c.Mode)
-		if c.takesPermits() {
+		if c.TakesPermits() {
 			l.ensureSemaphore(c.Permits).addHolder(g, c.Take)
 		}
 		if g.holdsByName != nil {
@@ -138,7 +139,7 @@ func (t *Table) attachGrant(g *grant, named, expanded []Claim, locks []*lock) {
 		*end, end = n, &h.next
 	}
 	t.indexGrant(g)
-	if g.ending == NotEnded {
+	if g.ending == lockcmd.NotEnded {
 		t.setTimers(g)
 	}
 	if g.Declaration != nil {
@@ -156,7 +157,7 @@ func (t *Table) setTimers(g *grant) {
 		return
 	}
 	if g.timers == nil {
-		id := Index{Entry: uint64(g.id)}
+		id := lockcmd.Index{Entry: uint64(g.id)}
 		g.timers = &[2]timer{{kind: leaseTimer, id: id}, {kind: maxHoldTimer, id: id}}
 	}
 	if g.leaseEnd > 0 {
@@ -175,7 +176,7 @@ func (t *Table) stopTimers(g *grant) {
 }
 
 // renewLease extends a lease by the given duration, or by its own if that is 0.
-func (t *Table) renewLease(g *grant, lease Millis) {
+func (t *Table) renewLease(g *grant, lease lockcmd.Millis) {
 	if end := t.globals.time + cmp.Or(lease, g.Lease); g.Lease > 0 && end > g.leaseEnd {
 		t.store.touch(g.header())
 		g.leaseEnd = end
@@ -185,7 +186,7 @@ func (t *Table) renewLease(g *grant, lease Millis) {
 
 // noteRenewal records the current entry as the only one that shortenLease may refer to.
 func (t *Table) noteRenewal(g *grant) {
-	if g.Lease > 0 && t.batchVersion >= version3 {
+	if g.Lease > 0 && t.batchVersion >= lockcmd.Version3 {
 		t.store.touch(g.header())
 		g.renewedIn = t.at.Entry
 	}
@@ -202,7 +203,7 @@ func (t *Table) shortenLease(g *grant, after uint64) {
 }
 
 // setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See isEnding.
-func (t *Table) setEnding(g *grant, reason EndReason, detail string) {
+func (t *Table) setEnding(g *grant, reason lockcmd.EndReason, detail string) {
 	t.store.touch(g.header())
 	t.unindexGrant(g)
 	g.ending = reason
@@ -210,7 +211,7 @@ func (t *Table) setEnding(g *grant, reason EndReason, detail string) {
 	g.setDetail(detail)
 	t.stopTimers(g)
 	if r := g.pendingConvert; r != nil && r.isQueued() {
-		t.abortWait(r, Cancelled, reason, detail)
+		t.abortWait(r, lockcmd.Cancelled, reason, detail)
 	}
 	for h := range g.eachHold() {
 		t.setHold(h, h.mode, true)
@@ -225,28 +226,25 @@ func (g *grant) setDetail(detail string) {
 	}
 }
 
-// unclean reports whether an end for this reason triggers the lock delay (HF-4.11).
-func (reason EndReason) unclean() bool { return reason != Released && reason != Closed }
-
 // endGrant removes a grant from its locks and leaves a tombstone if a lock delay or minimum hold
 // applies. It may free g, so the caller must not use g afterwards.
-func (t *Table) endGrant(g *grant, reason EndReason, detail string) {
+func (t *Table) endGrant(g *grant, reason lockcmd.EndReason, detail string) {
 	t.endGrantWithInfo(g, t.grantInfo(g), reason, detail)
 }
 
-// endGrantWithInfo is endGrant for callers that already have the GrantInfo.
-func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, detail string) {
+// endGrantWithInfo is endGrant for callers that already have the lockcmd.GrantInfo.
+func (t *Table) endGrantWithInfo(g *grant, info lockcmd.GrantInfo, reason lockcmd.EndReason, detail string) {
 	if r := g.pendingConvert; r != nil {
 		if r.isQueued() {
-			t.abortWait(r, Cancelled, reason, detail)
+			t.abortWait(r, lockcmd.Cancelled, reason, detail)
 		}
-		if r.abortOutcome == Cancelled {
+		if r.abortOutcome == lockcmd.Cancelled {
 			t.finishAborted(r)
 		}
 	}
 	t.store.touch(g.header())
 	s := g.session()
-	info.Deadlines = Deadlines{}
+	info.Deadlines = lockcmd.Deadlines{}
 	g.ended = reason
 	g.setDetail(detail)
 	t.reserve(g, -g.reserved)
@@ -254,7 +252,7 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 	t.grantIndex.Remove(grantHash(g.id), g.slot)
 	t.grantCount--
 	s.ns.grants--
-	s.tenant.charge(Usage{Grants: -1})
+	s.tenant.charge(lockcmd.Usage{Grants: -1})
 	s.grants.Remove(&g.links, t.grantLinks(g.links.Prev), t.grantLinks(g.links.Next))
 	if s.grants.Len == 0 {
 		s.ns.holding.Remove(s)
@@ -268,8 +266,8 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 		g.leaveJob()
 	}
 	t.dropHolds(g)
-	t.emit(Event{
-		Kind: EventGrantEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+	t.emit(lockcmd.Event{
+		Kind: lockcmd.EventGrantEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 		Claims: info.Claims, Grant: info, Ended: reason, Detail: detail,
 		SessionMetadata: s.metadata, Metadata: g.Metadata, Held: t.globals.time - g.grantedAt, Blocking: blocking,
 	})
@@ -279,29 +277,29 @@ func (t *Table) endGrantWithInfo(g *grant, info GrantInfo, reason EndReason, det
 
 // freeIfUnreferenced frees an ended grant once no deduplication entry refers to it.
 func (t *Table) freeIfUnreferenced(g *grant) {
-	if g.ended != NotEnded && g.refs == 0 {
+	if g.ended != lockcmd.NotEnded && g.refs == 0 {
 		g.session().tenant.chargeBytes(-g.bytes())
 		t.store.dropGrant(g)
 	}
 }
 
 // info describes the grant with its current deadlines.
-func (g *grant) info(named []Claim) GrantInfo {
-	return GrantInfo{
+func (g *grant) info(named []lockcmd.Claim) lockcmd.GrantInfo {
+	return lockcmd.GrantInfo{
 		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.entered, Notice: g.notice,
-		Deadlines: Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHoldEnd()},
+		Deadlines: lockcmd.Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHoldEnd()},
 	}
 }
 
 // grantInfo describes a grant for a result or event. It writes to the table, so views must use
 // grant.info instead.
-func (t *Table) grantInfo(g *grant) GrantInfo { return g.info(t.allocClaims(g.namedClaims)) }
+func (t *Table) grantInfo(g *grant) lockcmd.GrantInfo { return g.info(t.allocClaims(g.namedClaims)) }
 
 // allocClaims calls the given function to append claims to a shared buffer, the arena, and returns
 // the appended claims. Arena memory is never reused, so consumers may retain the slice.
-func (t *Table) allocClaims(claims func(buf []Claim) []Claim) []Claim {
+func (t *Table) allocClaims(claims func(buf []lockcmd.Claim) []lockcmd.Claim) []lockcmd.Claim {
 	if cap(t.claimArena)-len(t.claimArena) < claimArenaSize/4 {
-		t.claimArena = make([]Claim, 0, claimArenaSize)
+		t.claimArena = make([]lockcmd.Claim, 0, claimArenaSize)
 	}
 	start := len(t.claimArena)
 	t.claimArena = claims(t.claimArena)
@@ -311,7 +309,7 @@ func (t *Table) allocClaims(claims func(buf []Claim) []Claim) []Claim {
 const claimArenaSize = 256 // in claims; a grant has at most 64 named claims
 
 // grant returns the grant with the given ID, or nil if it does not exist or has ended.
-func (t *Table) grant(id GrantID) *grant {
+func (t *Table) grant(id lockcmd.GrantID) *grant {
 	if id == 0 {
 		return nil
 	}
@@ -322,4 +320,4 @@ func (t *Table) grant(id GrantID) *grant {
 	return t.store.grants.At(grantRef(n))
 }
 
-func grantHash(id GrantID) uint32 { return hashindex.HashSequential(uint64(id), 0) }
+func grantHash(id lockcmd.GrantID) uint32 { return hashindex.HashSequential(uint64(id), 0) }

@@ -1,5 +1,7 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // The grant rule (HF-4.3).
 //
 // A request has one queue entry for each name that it claims, including ancestors. It is grantable
@@ -74,8 +76,8 @@ func (qe *queueEntry) isBlocked(scan *grantScan) bool {
 	if qe.blockingTombstones() > 0 || qe.blockingHolds() > 0 {
 		return true
 	}
-	for m := range modeCount {
-		if compatible[qe.mode][m] || l.waiting[m] == 0 {
+	for m := range lockcmd.ModeCount {
+		if qe.mode.Compatible(m) || l.waiting[m] == 0 {
 			continue
 		}
 		if other := l.firstUnsatisfied(m, qe, scan); other != nil && other.isAheadOf(qe) {
@@ -90,7 +92,7 @@ const maxUncachedSkips = 4
 
 // firstUnsatisfied returns the first unsatisfied entry in mode m whose owner is not that of qe. It may
 // return nil instead of an entry that is not ahead of qe. A scan caches the first such entries of two owners.
-func (l *lock) firstUnsatisfied(m Mode, qe *queueEntry, scan *grantScan) *queueEntry {
+func (l *lock) firstUnsatisfied(m lockcmd.Mode, qe *queueEntry, scan *grantScan) *queueEntry {
 	o, meter := qe.request.owner, l.ns.t.meter
 	other := l.firstOf[m]
 	for skipped := 0; scan == nil || skipped < maxUncachedSkips; skipped++ {
@@ -131,10 +133,10 @@ func (l *lock) firstUnsatisfied(m Mode, qe *queueEntry, scan *grantScan) *queueE
 // isUncontended is the fast path of the grant rule. It reports whether no hold, tombstone or waiter
 // conflicts with the claims. Such an acquire is grantable at any queue position, overtakes no
 // waiter and adds no wait-for edge, so it need not be enqueued (HF-4.3, HF-4.6, HF-8.1).
-func isUncontended(o *owner, claims []Claim, locks []*lock) bool {
+func isUncontended(o *owner, claims []lockcmd.Claim, locks []*lock) bool {
 	for i, c := range claims {
 		l := locks[i]
-		if c.takesPermits() && l != nil && l.semaphore != nil && l.semaphore.isContended(c.Take) {
+		if c.TakesPermits() && l != nil && l.semaphore != nil && l.semaphore.isContended(c.Take) {
 			return false
 		}
 		if l != nil && (l.waiting.conflicting(c.Mode) > 0 || l.excludes(o, c.Mode) && (l.overlapped || !l.coverOf(o).Covers(c.Mode))) {
@@ -145,13 +147,13 @@ func isUncontended(o *owner, claims []Claim, locks []*lock) bool {
 }
 
 // excludes reports whether a tombstone or a holder other than o conflicts with mode (HF-4.3 a, c).
-func (l *lock) excludes(o *owner, mode Mode) bool {
+func (l *lock) excludes(o *owner, mode lockcmd.Mode) bool {
 	if l.delayed.conflicting(mode) > 0 {
 		return true
 	}
 	conflicts := l.conflictingOwners(mode)
 	if conflicts > 0 {
-		if s, _ := l.modeOf(o); !compatible[mode][s.exclude] {
+		if s, _ := l.modeOf(o); !mode.Compatible(s.exclude) {
 			conflicts--
 		}
 	}
@@ -236,12 +238,12 @@ func (t *Table) grantNext(ns *namespace) (progress, exhausted bool) {
 }
 
 // wake records that the waiters that conflict with mode may have become grantable.
-func (l *lock) wake(mode Mode) {
+func (l *lock) wake(mode lockcmd.Mode) {
 	if l.waiting.conflicting(mode) == 0 {
 		return
 	}
 	for m := range l.woken {
-		l.woken[m] = l.woken[m] || !compatible[mode][m]
+		l.woken[m] = l.woken[m] || !mode.Compatible(lockcmd.Mode(m))
 	}
 	if first := l.firstConflicting(mode, &l.firstOf); l.scanFrom == nil || first.isAheadOf(l.scanFrom) {
 		l.scanFrom = first
@@ -335,7 +337,9 @@ func (ns *namespace) resetWakeups() {
 	}
 }
 
-func (l *contention) clearWakeups() { l.isWoken, l.woken, l.scanFrom = false, [modeCount]bool{}, nil }
+func (l *contention) clearWakeups() {
+	l.isWoken, l.woken, l.scanFrom = false, [lockcmd.ModeCount]bool{}, nil
+}
 
 // firstGrantable returns the first woken waiter on this lock that is grantable, or nil. The next
 // call resumes at that entry. The scan stops as soon as all woken entries were examined or are
@@ -345,7 +349,7 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 		return nil
 	}
 	var remaining modeCounts // upper bound on the candidates further back
-	for m := range modeCount {
+	for m := range lockcmd.ModeCount {
 		if l.waiting[m] == 0 {
 			continue
 		}
@@ -357,7 +361,7 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 		}
 	}
 	var onlyOwner *owner // if set, it holds or awaits X and blocks all other owners
-	if l.owners[X] > 0 && l.nested == 0 && !l.overlapped {
+	if l.owners[lockcmd.X] > 0 && l.nested == 0 && !l.overlapped {
 		onlyOwner = l.lock.exclusiveOwner()
 		if len(onlyOwner.requests) == 0 {
 			return nil
@@ -380,9 +384,9 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 		switch {
 		case len(o.requests) == 1: // every later entry belongs to another owner
 			remaining.keepCompatible(qe.mode)
-		case qe.mode == X && mayPass:
+		case qe.mode == lockcmd.X && mayPass:
 			onlyOwner = o
-		case qe.mode == X:
+		case qe.mode == lockcmd.X:
 			return nil
 		}
 	}
@@ -390,7 +394,7 @@ func (l *contention) firstGrantable(scan *grantScan) *request {
 }
 
 // delaysAll reports whether a tombstone blocks every unsatisfied entry in mode m (see passesMinHolds).
-func (l *contention) delaysAll(m Mode) bool {
+func (l *contention) delaysAll(m lockcmd.Mode) bool {
 	n := l.delayed.conflicting(m)
 	return n > 0 && (l.nested == 0 || n > l.minHolds.conflicting(m))
 }

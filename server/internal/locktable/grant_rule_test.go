@@ -3,18 +3,20 @@ package locktable
 import (
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // An acquire is not enqueued just because a compatible waiter shares one of its ancestors.
 func TestUnrelatedWaiterDoesNotDisableFastPath(t *testing.T) {
 	f := newFixture(2)
-	f.mustApply(t, f.acquireX(1, "", "rows/busy"), Granted)
+	f.mustApply(t, f.acquireX(1, "", "rows/busy"), lockcmd.Granted)
 	pair := func() {
-		grant := f.mustApply(t, f.acquireX(2, "", "rows/free"), Granted).Grant.ID
-		f.mustApply(t, &Release{Caller: f.caller(2, 1), Grant: grant}, Done)
+		grant := f.mustApply(t, f.acquireX(2, "", "rows/free"), lockcmd.Granted).Grant.ID
+		f.mustApply(t, &lockcmd.Release{Caller: f.caller(2, 1), Grant: grant}, lockcmd.Done)
 	}
 	alone := testing.AllocsPerRun(1000, pair)
-	f.mustApply(t, f.acquireX(1, "other", "rows/busy"), Queued)
+	f.mustApply(t, f.acquireX(1, "other", "rows/busy"), lockcmd.Queued)
 	if withWaiter := testing.AllocsPerRun(1000, pair); withWaiter > alone {
 		t.Errorf("acquire and release made %v allocations with an unrelated waiter, %v without", withWaiter, alone)
 	}
@@ -25,16 +27,16 @@ func TestSweepGrantsInOrder(t *testing.T) {
 	const locks = 2000
 	f := newFixture(3)
 	for i := range locks {
-		f.mustApply(t, f.acquireIn(S, 1, "", fmt.Sprint(i)), Granted)
-		f.mustApply(t, f.acquireX(2, fmt.Sprint(i), fmt.Sprint(i)), Queued)
+		f.mustApply(t, f.acquireIn(lockcmd.S, 1, "", fmt.Sprint(i)), lockcmd.Granted)
+		f.mustApply(t, f.acquireX(2, fmt.Sprint(i), fmt.Sprint(i)), lockcmd.Queued)
 	}
 	for i := range locks {
-		f.mustApply(t, f.acquireIn(S, 3, fmt.Sprint(i), fmt.Sprint(locks-1-i)), Queued)
+		f.mustApply(t, f.acquireIn(lockcmd.S, 3, fmt.Sprint(i), fmt.Sprint(locks-1-i)), lockcmd.Queued)
 	}
 	granted := 0
-	for commands := []Command{&CloseSession{Session: 2}}; commands != nil || f.hasBacklog(); commands = nil {
+	for commands := []lockcmd.Command{&lockcmd.CloseSession{Session: 2}}; commands != nil || f.hasBacklog(); commands = nil {
 		for _, e := range f.apply(commands).Events {
-			if e.Outcome != Granted {
+			if e.Outcome != lockcmd.Granted {
 				continue
 			}
 			if e.Owner != fmt.Sprint(granted) {
@@ -50,18 +52,18 @@ func TestSweepGrantsInOrder(t *testing.T) {
 
 // HF-4.3: after a writer releases, readers behind the next writer are not examined.
 func TestGrantScanStopsAtBlockingWaiter(t *testing.T) {
-	for _, writer := range []Mode{X, IX} {
+	for _, writer := range []lockcmd.Mode{lockcmd.X, lockcmd.IX} {
 		f := newFixture(1)
-		grant := f.mustApply(t, f.acquireIn(writer, 1, "", "a"), Granted).Grant.ID
-		for i, mode := range []Mode{S, S, S, writer, S, S} {
-			f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+		grant := f.mustApply(t, f.acquireIn(writer, 1, "", "a"), lockcmd.Granted).Grant.ID
+		for i, mode := range []lockcmd.Mode{lockcmd.S, lockcmd.S, lockcmd.S, writer, lockcmd.S, lockcmd.S} {
+			f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), lockcmd.Queued)
 		}
-		trap := f.namespaces[DefaultNamespace].find("a").last
+		trap := f.namespaces[lockcmd.DefaultNamespace].find("a").last
 		for i := range maxBlockingScan { // Event.Blocking is computed from the back of the queue
-			f.mustApply(t, f.acquireIn(S, 1, fmt.Sprint("back", i), "a"), Queued)
+			f.mustApply(t, f.acquireIn(lockcmd.S, 1, fmt.Sprint("back", i), "a"), lockcmd.Queued)
 		}
 		trap.request = nil // examining this entry would panic
-		f.mustApply(t, &Release{Caller: f.caller(1, 1000), Grant: grant}, Done)
+		f.mustApply(t, &lockcmd.Release{Caller: f.caller(1, 1000), Grant: grant}, lockcmd.Done)
 		if got := f.Status().Grants; got != 3 {
 			t.Errorf("got %d holders after releasing %v, want 3", got, writer)
 		}

@@ -4,29 +4,31 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-5.3: an old grant is found after many later grants and after a restore. An ended grant is not.
 func TestOldGrantLookup(t *testing.T) {
 	table := New()
 	index := uint64(0)
-	apply := func(commands ...Command) []Result {
+	apply := func(commands ...lockcmd.Command) []lockcmd.Result {
 		index++
-		return table.Apply(Batch{Index: index, Version: 1, Commands: commands}).Results
+		return table.Apply(lockcmd.Batch{Index: index, Version: 1, Commands: commands}).Results
 	}
-	apply(&OpenSession{Namespace: DefaultNamespace, TTL: day})
-	caller := Caller{Session: 1}
-	release := func(id GrantID) Result { return apply(&Release{Caller: caller, Grant: id})[0] }
-	var old []GrantID
+	apply(&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day})
+	caller := lockcmd.Caller{Session: 1}
+	release := func(id lockcmd.GrantID) lockcmd.Result { return apply(&lockcmd.Release{Caller: caller, Grant: id})[0] }
+	var old []lockcmd.GrantID
 	for i := range 3 {
 		name := fmt.Sprintf("old/%d", i)
-		old = append(old, apply(&Acquire{Caller: caller, Claims: []Claim{{Name: name, Mode: X}}})[0].Grant.ID)
+		old = append(old, apply(&lockcmd.Acquire{Caller: caller, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}})[0].Grant.ID)
 	}
-	last := GrantID(0)
+	last := lockcmd.GrantID(0)
 	for last < old[2]+2*manyGrants {
-		young := apply(&Acquire{Caller: caller, Claims: []Claim{{Name: "young", Mode: X}}})[0]
+		young := apply(&lockcmd.Acquire{Caller: caller, Claims: []lockcmd.Claim{{Name: "young", Mode: lockcmd.X}}})[0]
 		last = young.Grant.ID
-		if r := release(last); young.Outcome != Granted || r.Outcome != Done {
+		if r := release(last); young.Outcome != lockcmd.Granted || r.Outcome != lockcmd.Done {
 			t.Fatalf("grant %d: acquire returned %v, release returned %v", last, young, r)
 		}
 	}
@@ -46,11 +48,11 @@ func TestOldGrantLookup(t *testing.T) {
 		t.Errorf("index has %d grants, want %d", n, len(old))
 	}
 	for _, id := range old {
-		if r := release(id); r.Outcome != Done {
+		if r := release(id); r.Outcome != lockcmd.Done {
 			t.Errorf("release of old grant %d returned %v", id, r)
 		}
-		for _, gone := range []GrantID{id, id + manyGrants, -id, last} {
-			if r := release(gone); r.Rejection != NotHolder {
+		for _, gone := range []lockcmd.GrantID{id, id + manyGrants, -id, last} {
+			if r := release(gone); r.Rejection != lockcmd.NotHolder {
 				t.Errorf("release of unknown grant %d returned %v, want NotHolder", gone, r)
 			}
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -28,9 +30,9 @@ type fixture struct {
 // newFixture returns a fixture with sessions 1 to n, each with a TTL of one day.
 func newFixture(n int) *fixture {
 	f := &fixture{Table: New(), index: 1, requests: make([]uint64, n+1), activeSessions: min(n, 1000)}
-	commands := []Command{&Bootstrap{ClusterID: "bench"}}
+	commands := []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "bench"}}
 	for range n {
-		commands = append(commands, &OpenSession{Namespace: DefaultNamespace, TTL: day})
+		commands = append(commands, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day})
 	}
 	for batch := range slices.Chunk(commands, 4096) {
 		f.apply(batch)
@@ -43,11 +45,11 @@ func newFixture(n int) *fixture {
 func newFixtureWithLocks(sessions, locks int) *fixture {
 	f := newFixture(sessions)
 	for at := 0; at < locks; {
-		var commands []Command
+		var commands []lockcmd.Command
 		for ; at < locks && len(commands) < 1000; at++ {
-			commands = append(commands, &Acquire{
-				Caller: f.caller(SessionID(at%sessions+1), 1000),
-				Claims: []Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: X}},
+			commands = append(commands, &lockcmd.Acquire{
+				Caller: f.caller(lockcmd.SessionID(at%sessions+1), 1000),
+				Claims: []lockcmd.Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: lockcmd.X}},
 			})
 		}
 		f.apply(commands)
@@ -55,33 +57,33 @@ func newFixtureWithLocks(sessions, locks int) *fixture {
 	return f
 }
 
-func (f *fixture) apply(commands []Command) Effects {
+func (f *fixture) apply(commands []lockcmd.Command) lockcmd.Effects {
 	f.index++
-	return f.Apply(Batch{Index: f.index, Stamp: Millis(f.index), Version: 1, Commands: commands})
+	return f.Apply(lockcmd.Batch{Index: f.index, Stamp: lockcmd.Millis(f.index), Version: 1, Commands: commands})
 }
 
 // caller assigns a session's next request ID and acknowledges all but the n previous ones.
-func (f *fixture) caller(s SessionID, n uint64) Caller {
+func (f *fixture) caller(s lockcmd.SessionID, n uint64) lockcmd.Caller {
 	f.requests[s]++
 	id := f.requests[s]
-	return Caller{Session: s, Request: id, Acked: id - min(id, n+1)}
+	return lockcmd.Caller{Session: s, Request: id, Acked: id - min(id, n+1)}
 }
 
 // mustApply applies one command and fails the test unless it has the wanted outcome.
-func (f *fixture) mustApply(b testing.TB, command Command, want Outcome) Result {
-	r := f.apply([]Command{command}).Results[0]
+func (f *fixture) mustApply(b testing.TB, command lockcmd.Command, want lockcmd.Outcome) lockcmd.Result {
+	r := f.apply([]lockcmd.Command{command}).Results[0]
 	if r.Outcome != want {
 		b.Fatalf("%+v returned %+v", command, r)
 	}
 	return r
 }
 
-func (f *fixture) acquireX(s SessionID, owner, name string) *Acquire {
-	return f.acquireIn(X, s, owner, name)
+func (f *fixture) acquireX(s lockcmd.SessionID, owner, name string) *lockcmd.Acquire {
+	return f.acquireIn(lockcmd.X, s, owner, name)
 }
 
-func (f *fixture) acquireIn(mode Mode, s SessionID, owner, name string) *Acquire {
-	return &Acquire{Caller: f.caller(s, 1000), Owner: owner, Claims: []Claim{{Name: name, Mode: mode}}, WaitLimit: day}
+func (f *fixture) acquireIn(mode lockcmd.Mode, s lockcmd.SessionID, owner, name string) *lockcmd.Acquire {
+	return &lockcmd.Acquire{Caller: f.caller(s, 1000), Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: mode}}, WaitLimit: day}
 }
 
 func (t *Table) mustHold(tb testing.TB, grants int) {

@@ -3,6 +3,7 @@ package locktable
 import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // hold links a grant to one lock. It contains no pointers, so the garbage collector does not scan
@@ -13,8 +14,8 @@ type hold struct {
 	links   list.ChainLinks[holdRef] // in contention.holds
 	next    holdRef                  // the grant's next hold in name order
 	grouped bool                     // the hold is counted in an ownerHolds
-	mode    Mode
-	named   Mode // the requested mode; None if the hold is only implied
+	mode    lockcmd.Mode
+	named   lockcmd.Mode // the requested mode; None if the hold is only implied
 	ending  bool
 }
 
@@ -33,8 +34,8 @@ type ownerHolds struct {
 // effectiveMode is the combined mode of an owner's holds on a lock. The fields differ only while
 // one of those holds is marked as ending.
 type effectiveMode struct {
-	cover   Mode // join of the live holds; satisfies the owner's own claims
-	exclude Mode // join of all holds; blocks other owners
+	cover   lockcmd.Mode // join of the live holds; satisfies the owner's own claims
+	exclude lockcmd.Mode // join of all holds; blocks other owners
 }
 
 func (t *Table) holdLinks(n holdRef) *list.ChainLinks[holdRef] { return &t.holds.At(n).links }
@@ -143,12 +144,12 @@ func (l *lock) modeOf(o *owner) (s effectiveMode, holds int32) {
 }
 
 // ownConflicts counts the owner's holds on the lock that conflict with m.
-func (l *lock) ownConflicts(o *owner, m Mode) int32 {
+func (l *lock) ownConflicts(o *owner, m lockcmd.Mode) int32 {
 	if _, holds := l.modeOf(o); holds == 0 {
 		return 0
 	}
 	if h := l.onlyHoldOf(o); h != nil {
-		if compatible[m][h.mode] {
+		if m.Compatible(h.mode) {
 			return 0
 		}
 		return 1
@@ -182,13 +183,13 @@ func (l *lock) onlyHoldOf(o *owner) *hold {
 }
 
 // coverOf returns the join of the owner's live holds on the lock (HF-3.2).
-func (l *lock) coverOf(o *owner) Mode {
+func (l *lock) coverOf(o *owner) lockcmd.Mode {
 	s, _ := l.modeOf(o)
 	return s.cover
 }
 
 // addHold adds a newly allocated hold to a lock.
-func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode Mode) {
+func (t *Table) addHold(n holdRef, h *hold, o *owner, l *lock, mode lockcmd.Mode) {
 	t.meter.add(holdSteps)
 	h.target, h.mode = uint32(l.self), mode
 	if l.soleRef == 0 && !l.inflated() { // the lock is unused
@@ -266,7 +267,7 @@ func (t *Table) unlinkHold(n holdRef, h *hold, o *owner, l *lock) {
 }
 
 // setHold changes a hold's mode or ending flag and updates the lock's counts and waiters.
-func (t *Table) setHold(h *hold, mode Mode, ending bool) {
+func (t *Table) setHold(h *hold, mode lockcmd.Mode, ending bool) {
 	l, old := t.lockOf(h), *h
 	t.meter.add(lookupSteps)
 	if !mode.Covers(h.mode) {
@@ -329,7 +330,7 @@ func (l *lock) ownerModeChanged(o *owner, before, after effectiveMode) {
 
 // updateSatisfied recomputes which of the owner's entries on this lock its new mode satisfies
 // (HF-4.3).
-func (l *lock) updateSatisfied(o *owner, cover Mode) {
+func (l *lock) updateSatisfied(o *owner, cover lockcmd.Mode) {
 	for qe := range o.entriesAt(l) {
 		if qe.satisfied == cover.Covers(qe.mode) {
 			continue

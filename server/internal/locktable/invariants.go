@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // CheckInvariants recomputes the derived state and returns the first violated invariant. It reads
@@ -165,14 +167,14 @@ func (t *Table) checkDedup(s *session) error {
 // grants are ending (HF-3.3, HF-5.1, HF-6.1).
 func (t *Table) checkGrants() error {
 	scheduled := t.scheduledGrants()
-	tokens, holds := map[Token]bool{}, 0
+	tokens, holds := map[lockcmd.Token]bool{}, 0
 	all, found := t.grantsByID(), t.grantIndex.Len()
 	if found != len(all) || t.grantCount != len(all) {
 		return fmt.Errorf("found %d grants, but the index has %d and the count is %d", len(all), found, t.grantCount)
 	}
 	for _, g := range all {
 		token := g.token()
-		inherited := GrantID(token) < g.id
+		inherited := lockcmd.GrantID(token) < g.id
 		switch {
 		case t.grant(g.id) != g:
 			return fmt.Errorf("grant %d is not indexed", g.id)
@@ -180,23 +182,23 @@ func (t *Table) checkGrants() error {
 			return fmt.Errorf("duplicate token %d", token)
 		case inherited && g.entered == nil || uint64(token) > t.globals.tokenCounter:
 			return fmt.Errorf("grant %d has invalid token %d", g.id, token)
-		case g.depth < 1 || g.ended != NotEnded:
+		case g.depth < 1 || g.ended != lockcmd.NotEnded:
 			return fmt.Errorf("grant %d has depth %d, ended %d", g.id, g.depth, g.ended)
 		case !g.isEnding() && !t.hasDueTimer() &&
 			(g.leaseEnd != 0 && g.leaseEnd <= t.globals.time || g.finalDeadline() != 0 && g.finalDeadline() <= t.globals.time):
 			return fmt.Errorf("grant %d is live past its deadline", g.id)
-		case g.ending != NotEnded && !scheduled[g.id] && g.session().alive():
+		case g.ending != lockcmd.NotEnded && !scheduled[g.id] && g.session().alive():
 			return fmt.Errorf("grant %d is ending and not in the backlog", g.id)
 		}
 		tokens[token] = true
-		var held []Claim
+		var held []lockcmd.Claim
 		for h := range g.eachHold() {
 			held = append(held, t.lockOf(h).claimOf(g, h.mode))
 			if t.grantOf(h) != g || g.modeOn(t.lockOf(h).name) != h.mode {
 				return fmt.Errorf("grant %d lists a hold of another grant", g.id)
 			}
 		}
-		if want := expandClaims(nil, g.namedClaims(nil)); !slices.Equal(held, want) {
+		if want := lockcmd.ExpandClaims(nil, g.namedClaims(nil)); !slices.Equal(held, want) {
 			return fmt.Errorf("grant %d holds %v, want %v", g.id, held, want)
 		}
 		holds += len(held)
@@ -208,8 +210,8 @@ func (t *Table) checkGrants() error {
 }
 
 // scheduledGrants returns the grants that have a backlog item of their own.
-func (t *Table) scheduledGrants() map[GrantID]bool {
-	ids := map[GrantID]bool{}
+func (t *Table) scheduledGrants() map[lockcmd.GrantID]bool {
+	ids := map[lockcmd.GrantID]bool{}
 	for _, q := range t.backlog.queues {
 		for _, item := range q.items[q.head:] {
 			if item.kind == itemEndGrant {
@@ -236,7 +238,7 @@ func (t *Table) checkLocks() error {
 				return fmt.Errorf("lock %s is listed after %s", l.name, last)
 			case ns.find(l.name) != l || l.ns != ns || t.locks.At(l.self) != l:
 				return fmt.Errorf("lock %s is not indexed", l.name)
-			case l.parent != nil && l.parent != ns.find(parentOf(l.name)):
+			case l.parent != nil && l.parent != ns.find(lockcmd.ParentOf(l.name)):
 				return fmt.Errorf("lock %s has the wrong cached parent", l.name)
 			case !ns.names.has(l):
 				return fmt.Errorf("lock %s has the wrong name index slot", l.name)
@@ -274,9 +276,9 @@ func (x *nameIndex) has(l *lock) bool {
 // check verifies a lock's counts, holders and queue. It returns how many entries the lock should
 // have in Table.holdIndex.
 func (l *lock) check() (indexed int, err error) {
-	covers, excludes, counts := map[*owner]Mode{}, map[*owner]Mode{}, map[*owner]int32{}
+	covers, excludes, counts := map[*owner]lockcmd.Mode{}, map[*owner]lockcmd.Mode{}, map[*owner]int32{}
 	var held, owners, waiting modeCounts
-	last, holds := GrantID(0), 0
+	last, holds := lockcmd.GrantID(0), 0
 	for h := range l.eachHold() {
 		g := l.ns.t.grantOf(h)
 		if g.id <= last {
@@ -288,7 +290,7 @@ func (l *lock) check() (indexed int, err error) {
 		o := l.ns.t.ownerOf(h)
 		counts[o]++
 		excludes[o] = excludes[o].Join(h.mode)
-		if g.ending == NotEnded {
+		if g.ending == lockcmd.NotEnded {
 			covers[o] = covers[o].Join(h.mode)
 		}
 		if l.ns.t.lockOf(h) != l || h.grouped != (l.ns.t.findHolds(l, o)&groupBit != 0) {
@@ -329,7 +331,7 @@ func (l *lock) check() (indexed int, err error) {
 	if !l.inflated() {
 		return 0, nil
 	}
-	owners[None], l.owners[None], held[None], l.held[None] = 0, 0, 0, 0
+	owners[lockcmd.None], l.owners[lockcmd.None], held[lockcmd.None], l.held[lockcmd.None] = 0, 0, 0, 0
 	if l.holds.Len == 0 && l.queued == 0 && l.tombstones == nil {
 		return 0, fmt.Errorf("lock is inflated but unused")
 	}
@@ -351,12 +353,12 @@ func (l *lock) check() (indexed int, err error) {
 // checkExclusion verifies that grants of different owners conflict only if one has entered the
 // other (HF-3.1, HF-5.4).
 func (l *lock) checkExclusion() error {
-	var earlier [modeCount][]*grant
+	var earlier [lockcmd.ModeCount][]*grant
 	overlapped := false
 	for h := range l.eachHold() {
 		g := l.ns.t.grantOf(h)
-		for mode := range modeCount {
-			if compatible[h.mode][mode] {
+		for mode := range lockcmd.ModeCount {
+			if h.mode.Compatible(mode) {
 				continue
 			}
 			for _, other := range earlier[mode] {

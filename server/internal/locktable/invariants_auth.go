@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -47,7 +48,7 @@ func (t *Table) checkAccounts() error {
 	}
 	for scope, want := range t.recomputeUsage() {
 		if got := len(t.accounts[scope]); got != len(want) {
-			return fmt.Errorf("found %d %s accounts, want %d", got, QuotaScope(scope), len(want))
+			return fmt.Errorf("found %d %s accounts, want %d", got, lockcmd.QuotaScope(scope), len(want))
 		}
 		for name, a := range t.accounts[scope] {
 			if a.Usage != want[name] {
@@ -63,8 +64,8 @@ func (t *Table) checkAccounts() error {
 
 // checkTotals verifies the sums over all principals and deadlock reports (HF-16.11, HF-8.5).
 func (t *Table) checkTotals() error {
-	var want MemoryUsage
-	for _, a := range t.accounts[PrincipalScope] {
+	var want lockcmd.MemoryUsage
+	for _, a := range t.accounts[lockcmd.PrincipalScope] {
 		want.Bytes += a.Bytes
 	}
 	for _, s := range t.sessions {
@@ -102,12 +103,12 @@ func (t *Table) checkPool(a *account) error {
 	return nil
 }
 
-func (t *Table) recomputeUsage() [scopeCount]map[string]Usage {
-	all := [scopeCount]map[string]Usage{{}, {}}
-	add := func(namespace, principal string, delta Usage) {
+func (t *Table) recomputeUsage() [lockcmd.ScopeCount]map[string]lockcmd.Usage {
+	all := [lockcmd.ScopeCount]map[string]lockcmd.Usage{{}, {}}
+	add := func(namespace, principal string, delta lockcmd.Usage) {
 		for scope, name := range []string{namespace, principal} {
 			sum := all[scope][name]
-			sum.add(delta)
+			sum.Add(delta)
 			all[scope][name] = sum
 		}
 	}
@@ -118,34 +119,34 @@ func (t *Table) recomputeUsage() [scopeCount]map[string]Usage {
 		add(ts.namespace, ts.principal, ts.usage())
 	}
 	for _, n := range t.cancelledNonces.all() {
-		add(n.namespace, n.principal, Usage{Bytes: n.bytes()})
+		add(n.namespace, n.principal, lockcmd.Usage{Bytes: n.bytes()})
 	}
 	return all
 }
 
-func (t *Table) recomputeSessionUsage(s *session) Usage {
-	u := Usage{Grants: int64(s.queuedAcquires), Bytes: s.bytes()}
+func (t *Table) recomputeSessionUsage(s *session) lockcmd.Usage {
+	u := lockcmd.Usage{Grants: int64(s.queuedAcquires), Bytes: s.bytes()}
 	if s.alive() {
 		u.Sessions = 1
 	}
 	for g := range s.eachGrant() {
-		u.add(Usage{Grants: 1, Bytes: g.bytes()})
+		u.Add(lockcmd.Usage{Grants: 1, Bytes: g.bytes()})
 		for h := range g.eachHold() {
-			u.Bytes += claimBytes([]Claim{t.lockOf(h).claimOf(g, h.mode)})
+			u.Bytes += claimBytes([]lockcmd.Claim{t.lockOf(h).claimOf(g, h.mode)})
 		}
 	}
 	for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
 		if r.isQueued() {
-			u.add(Usage{Waiters: 1, Bytes: r.bytes()})
+			u.Add(lockcmd.Usage{Waiters: 1, Bytes: r.bytes()})
 		}
 	}
 	counted := map[grantRef]bool{}
 	for entry := range t.eachDedupEntry(s) {
-		u.add(Usage{Results: 1, Bytes: entry.bytes()})
+		u.Add(lockcmd.Usage{Results: 1, Bytes: entry.bytes()})
 		if entry.grant == 0 || counted[entry.grant] {
 			continue
 		}
-		if g := t.store.grants.At(entry.grant); g.ended != NotEnded {
+		if g := t.store.grants.At(entry.grant); g.ended != lockcmd.NotEnded {
 			counted[entry.grant] = true
 			u.Bytes += g.bytes()
 		}

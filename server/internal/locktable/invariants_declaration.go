@@ -3,6 +3,8 @@ package locktable
 import (
 	"fmt"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // checkDeclarations verifies that the jobs match the grants and requests, and stay within their declared
@@ -52,7 +54,7 @@ func (ds *declarations) check(members map[*job]int) error {
 			want.modes[n.held.Mode]++
 			want.taken += int64(n.held.Take)
 		}
-		want.modes[None] = 0
+		want.modes[lockcmd.None] = 0
 		if len(res.needs) == 0 || want.modes != res.modes || want.taken != res.taken {
 			return fmt.Errorf("the allocations of %s are miscounted", name)
 		}
@@ -66,12 +68,12 @@ func (j *job) recountedNeeds() []need {
 	for _, n := range j.needs {
 		want.needs = append(want.needs, need{Claim: n.Claim, resource: n.resource})
 	}
-	add := func(named []Claim, suspended bool) {
-		for _, c := range expandClaims(nil, named) {
+	add := func(named []lockcmd.Claim, suspended bool) {
+		for _, c := range lockcmd.ExpandClaims(nil, named) {
 			if n := want.need(c.Name); n != nil {
 				n.requested += c.Take
 				if !suspended {
-					n.held = n.held.plus(c)
+					n.held = n.held.SumClaims(c)
 					n.modes[c.Mode]++
 				}
 			}

@@ -1,6 +1,10 @@
 package locktable
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // checkSuspensions verifies that a suspended waiter blocks nothing, and that every waiter has the reason that
 // applies to it (HF-4.13). An exemption from a freeze or a move can start or end without a review.
@@ -15,8 +19,8 @@ func (t *Table) checkSuspensions() error {
 			}
 			unreviewed := ns.review != nil && r.label >= ns.review.label
 			_, f := t.firstFreeze(ns.name, r.named...)
-			mayBeExempt := f != nil && r.parents != nil || t.draining[ns.name] == Draining
-			if len(r.entries) == 0 || r.isSuspended() != (r.entries[0].mode == None) {
+			mayBeExempt := f != nil && r.parents != nil || t.draining[ns.name] == lockcmd.Draining
+			if len(r.entries) == 0 || r.isSuspended() != (r.entries[0].mode == lockcmd.None) {
 				return fmt.Errorf("the queue entries of waiter %s do not match suspension %d", r.arrival, r.suspension)
 			}
 			if !mayBeExempt && !unreviewed && t.suspensionOf(r.info()) != r.suspension {
@@ -74,7 +78,7 @@ func (t *Table) checkOperatorDeadlines() error {
 	}
 	for _, ns := range t.namespacesByName() {
 		for r := ns.order.First; r != nil; r = r.order.Next {
-			if earlier(r.deadline, r.inherited.due()) != r.deadline {
+			if lockcmd.EarlierDeadline(r.deadline, r.inherited.due()) != r.deadline {
 				return fmt.Errorf("waiter %s can outlast its inherited deadline %d", r.arrival, r.inherited.due())
 			}
 		}
@@ -97,7 +101,7 @@ func (t *Table) checkPlacements() error {
 		if !s.alive() {
 			continue
 		}
-		revoking := t.Placement(s.namespace).State == Revoking
+		revoking := t.Placement(s.namespace).State == lockcmd.Revoking
 		if !t.admission.Serves(s.namespace) || revoking && s.grants.Len > 0 {
 			return fmt.Errorf("session %d is alive despite the placement %+v", s.id, t.Placement(s.namespace))
 		}

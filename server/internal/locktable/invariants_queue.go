@@ -4,18 +4,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // checkModeLists verifies that the per-mode lists agree with the queue.
 func (l *contention) checkModeLists() error {
-	next, last := l.firstOf, [modeCount]*queueEntry{}
+	next, last := l.firstOf, [lockcmd.ModeCount]*queueEntry{}
 	for qe := l.first; qe != nil; qe = qe.next {
 		if next[qe.mode] != qe || qe.prevInMode != last[qe.mode] {
 			return fmt.Errorf("waiter %s is misplaced in its per-mode list", qe.request.arrival)
 		}
 		next[qe.mode], last[qe.mode] = qe.nextInMode, qe
 	}
-	if next != [modeCount]*queueEntry{} || last != l.lastOf || l.scanPos != 0 {
+	if next != [lockcmd.ModeCount]*queueEntry{} || last != l.lastOf || l.scanPos != 0 {
 		return fmt.Errorf("a per-mode list has the wrong tail, or search state was not reset")
 	}
 	return nil
@@ -26,7 +28,7 @@ func (l *contention) checkModeLists() error {
 func (t *Table) checkOrder() error {
 	waits := 0
 	for _, ns := range t.namespacesByName() {
-		var ahead Index
+		var ahead lockcmd.Index
 		var size sharedCount
 		label, branching := uint64(0), map[*owner]bool{}
 		for r := ns.order.First; r != nil; r = r.order.Next {
@@ -156,10 +158,10 @@ func (t *Table) checkTimers() error {
 	}
 	grants := t.grantsByID()
 	for _, g := range grants {
-		if g.ending == NotEnded && g.leaseEnd > 0 {
+		if g.ending == lockcmd.NotEnded && g.leaseEnd > 0 {
 			want++
 		}
-		if g.ending == NotEnded && g.finalDeadline() > 0 {
+		if g.ending == lockcmd.NotEnded && g.finalDeadline() > 0 {
 			want++
 		}
 	}
@@ -171,7 +173,7 @@ func (t *Table) checkTimers() error {
 	// The grants of an ended session keep their timers until the backlog removes them.
 	for _, d := range t.deadlines {
 		if d.kind == leaseTimer || d.kind == maxHoldTimer {
-			if g := t.grant(GrantID(d.id.Entry)); g == nil {
+			if g := t.grant(lockcmd.GrantID(d.id.Entry)); g == nil {
 				return fmt.Errorf("an ended grant still has a timer")
 			}
 		}

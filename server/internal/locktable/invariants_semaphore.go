@@ -3,6 +3,8 @@ package locktable
 import (
 	"fmt"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // checkSemaphores verifies the counts of every semaphore, and that no owner is stuck (HF-27.3, HF-27.6).
@@ -31,17 +33,17 @@ func (t *Table) checkSemaphores() error {
 func (l *lock) checkSemaphore() error {
 	s := l.semaphore
 	var held, delayed int64
-	var claims []Claim
+	var claims []lockcmd.Claim
 	var queue []*queueEntry
 	for h := range l.eachHold() {
 		held += int64(l.claimOf(l.ns.t.grantOf(h), h.mode).Take)
 	}
 	for ts := range l.eachTombstone() {
-		at, _ := findClaim(ts.claims, l.name)
+		at, _ := lockcmd.FindClaim(ts.claims, l.name)
 		claims, delayed = append(claims, ts.claims[at]), delayed+int64(ts.claims[at].Take)
 	}
 	for qe := l.first; qe != nil; qe = qe.next {
-		if at, _ := findClaim(qe.request.named, l.name); qe.take > 0 {
+		if at, _ := lockcmd.FindClaim(qe.request.named, l.name); qe.take > 0 {
 			claims, queue = append(claims, qe.request.named[at]), append(queue, qe)
 		}
 	}
@@ -50,7 +52,7 @@ func (l *lock) checkSemaphore() error {
 		return fmt.Errorf("%d of %d permits are held", held, s.permits)
 	case held+delayed != s.taken:
 		return fmt.Errorf("%d permits are taken, but the count is %d", held+delayed, s.taken)
-	case slices.ContainsFunc(claims, func(c Claim) bool { return c.takesPermits() && c.Permits != s.permits }):
+	case slices.ContainsFunc(claims, func(c lockcmd.Claim) bool { return c.TakesPermits() && c.Permits != s.permits }):
 		return fmt.Errorf("claims %v disagree with the size %d", claims, s.permits)
 	case !slices.Equal(queue, setOf(s.queue).Items()):
 		return fmt.Errorf("the queue for permits differs from that of the lock")

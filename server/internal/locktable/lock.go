@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // lock is the derived state of one name. It exists only while the name has a hold, a waiter or a
@@ -37,8 +38,8 @@ type contention struct {
 	semaphore  *semaphore          // nil unless permits are claimed on this name
 
 	first, last *queueEntry
-	firstOf     [modeCount]*queueEntry // per-mode lists, which let scans skip compatible entries
-	lastOf      [modeCount]*queueEntry
+	firstOf     [lockcmd.ModeCount]*queueEntry // per-mode lists, which let scans skip compatible entries
+	lastOf      [lockcmd.ModeCount]*queueEntry
 	queued      int        // queue length
 	simple      int        // entries of simple waiters for this name; see deadlock_prune.go
 	within      int        // entries of owners whose only request is within this subtree
@@ -49,7 +50,7 @@ type contention struct {
 
 	// Entries in the woken modes, starting at scanFrom, may have become grantable. isWoken is true
 	// while the lock is in namespace.wokenLocks.
-	woken    [modeCount]bool
+	woken    [lockcmd.ModeCount]bool
 	isWoken  bool
 	scanFrom *queueEntry
 
@@ -69,7 +70,7 @@ func (l *lock) compact() {
 		return
 	}
 	if l.inflated() {
-		if l.holds.Len == 1 && l.ns.t.holds.At(l.holds.First).named == None {
+		if l.holds.Len == 1 && l.ns.t.holds.At(l.holds.First).named == lockcmd.None {
 			return
 		}
 		l.deflate()
@@ -134,16 +135,16 @@ func (l *lock) firstHold() holdRef { return max(l.soleRef, l.holds.First) }
 func (l *lock) holders() int { return int(l.holds.Len + uint32(min(l.soleRef, 1))) }
 
 // conflictingOwners counts the owners whose effective mode conflicts with m.
-func (l *lock) conflictingOwners(m Mode) int32 {
-	if h := l.soleHold(); h != nil && !compatible[m][h.mode] {
+func (l *lock) conflictingOwners(m lockcmd.Mode) int32 {
+	if h := l.soleHold(); h != nil && !m.Compatible(h.mode) {
 		return 1
 	}
 	return l.owners.conflicting(m)
 }
 
 // conflictingHolds counts the holds that conflict with m.
-func (l *lock) conflictingHolds(m Mode) int32 {
-	if h := l.soleHold(); h != nil && !compatible[m][h.mode] {
+func (l *lock) conflictingHolds(m lockcmd.Mode) int32 {
+	if h := l.soleHold(); h != nil && !m.Compatible(h.mode) {
 		return 1
 	}
 	return l.held.conflicting(m)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -17,21 +18,9 @@ const (
 	maxObservedPairs  = 8
 )
 
-// LockOrder records that a request was prepared to wait for one lock while its owner or a parent held
-// another. It is input for the inversion report (HF-29.3), and is not part of the state.
-type LockOrder struct {
-	Namespace       string
-	Principal       string
-	SessionMetadata string
-	Held, Requested Claim // the names may point into the log entry
-
-	HeldRank, RequestedRank uint32 // set only if the pair violates the order of ranks
-	Rejected                bool   // the policy enforces that order
-}
-
 // heldClaims returns the named claims of a request's live parents and of its owner's newest live grants.
 // The result is valid until the next call.
-func (t *Table) heldClaims(o *owner, parents []GrantID, maxGrants int) []Claim {
+func (t *Table) heldClaims(o *owner, parents []lockcmd.GrantID, maxGrants int) []lockcmd.Claim {
 	held := t.heldBuf[:0]
 	for g := range o.newestGrants {
 		if !g.isEnding() {
@@ -51,16 +40,16 @@ func (t *Table) heldClaims(o *owner, parents []GrantID, maxGrants int) []Claim {
 }
 
 // isHeld reports whether c asks for nothing beyond one of the held claims.
-func isHeld(held []Claim, c Claim) bool {
-	return c.Take == 0 && slices.ContainsFunc(held, func(h Claim) bool { return h.Name == c.Name && h.Mode.Covers(c.Mode) })
+func isHeld(held []lockcmd.Claim, c lockcmd.Claim) bool {
+	return c.Take == 0 && slices.ContainsFunc(held, func(h lockcmd.Claim) bool { return h.Name == c.Name && h.Mode.Covers(c.Mode) })
 }
 
-func (s *session) lockOrder(held, requested Claim) LockOrder {
-	return LockOrder{Namespace: s.namespace, Principal: s.principal, SessionMetadata: s.metadata, Held: held, Requested: requested}
+func (s *session) lockOrder(held, requested lockcmd.Claim) lockcmd.LockOrder {
+	return lockcmd.LockOrder{Namespace: s.namespace, Principal: s.principal, SessionMetadata: s.metadata, Held: held, Requested: requested}
 }
 
 // observeOrder adds the pairs of an acquire to Effects.Orders.
-func (t *Table) observeOrder(o *owner, parents []GrantID, named []Claim) {
+func (t *Table) observeOrder(o *owner, parents []lockcmd.GrantID, named []lockcmd.Claim) {
 	held := t.heldClaims(o, parents[max(0, len(parents)-maxObservedGrants):], maxObservedGrants)
 	room := maxObservedPairs
 	for _, c := range named {
@@ -75,7 +64,7 @@ func (t *Table) observeOrder(o *owner, parents []GrantID, named []Claim) {
 
 // rankedClaim is a claim with its place in the lock order (HF-29.1).
 type rankedClaim struct {
-	Claim
+	lockcmd.Claim
 	rank uint32
 }
 
@@ -84,7 +73,7 @@ func (c rankedClaim) follows(other rankedClaim) bool {
 }
 
 // lastInOrder returns the claim that comes last in the lock order. Its rank is 0 if no claim has one.
-func lastInOrder(p *policy.Policy, namespace string, claims []Claim) (last rankedClaim) {
+func lastInOrder(p *policy.Policy, namespace string, claims []lockcmd.Claim) (last rankedClaim) {
 	for _, c := range claims {
 		if ranked := (rankedClaim{c, p.Lock(namespace, c.Name).Rank}); ranked.follows(last) {
 			last = ranked
@@ -95,14 +84,14 @@ func lastInOrder(p *policy.Policy, namespace string, claims []Claim) (last ranke
 
 // checkRanks reports whether a request that is prepared to wait may proceed, and otherwise rejects the
 // command (HF-29.2). It adds at most one violation to Effects.Orders.
-func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
+func (t *Table) checkRanks(o *owner, parents []lockcmd.GrantID, named []lockcmd.Claim) bool {
 	p, s := t.admission.Policy, o.session
 	if !p.HasLockPolicies() {
 		return true
 	}
-	var held []Claim
+	var held []lockcmd.Claim
 	var last rankedClaim
-	var violation LockOrder
+	var violation lockcmd.LockOrder
 	for _, c := range named {
 		settings := p.Lock(s.namespace, c.Name)
 		if settings.Rank == 0 || settings.Ordering == policy.OrderingOff {
@@ -122,8 +111,8 @@ func (t *Table) checkRanks(o *owner, parents []GrantID, named []Claim) bool {
 		violation.HeldRank, violation.RequestedRank = last.rank, settings.Rank
 		violation.Rejected = settings.Ordering == policy.OrderingEnforce
 		if violation.Rejected {
-			t.rejectBecause(LockOrderViolated, &Cause{
-				Code: RankNotAscending, Names: [2]string{strings.Clone(c.Name), last.Name}, Numbers: [4]int64{int64(settings.Rank), int64(last.rank)},
+			t.rejectBecause(lockcmd.LockOrderViolated, &lockcmd.Cause{
+				Code: lockcmd.RankNotAscending, Names: [2]string{strings.Clone(c.Name), last.Name}, Numbers: [4]int64{int64(settings.Rank), int64(last.rank)},
 			})
 			break
 		}

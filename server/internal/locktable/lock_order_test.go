@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -12,35 +13,35 @@ func TestRanksOrderRequests(t *testing.T) {
 	rank := func(prefix string, rank uint32, ordering string) policy.LockPolicy {
 		return policy.LockPolicy{Namespace: "*", Prefix: prefix, LockSettings: policy.LockSettings{Rank: rank, Ordering: ordering}}
 	}
-	ranks := &SetPolicy{Policy: policy.Document{Locks: []policy.LockPolicy{
+	ranks := &lockcmd.SetPolicy{Policy: policy.Document{Locks: []policy.LockPolicy{
 		rank("low", 1, "enforce"), rank("mid", 2, "enforce"), rank("high", 3, "enforce"), rank("warn", 1, ""), rank("off", 1, "off"),
 	}}}
 	for _, c := range []struct {
 		name     string
-		mode     Mode
-		wait     Millis
-		want     Outcome
+		mode     lockcmd.Mode
+		wait     lockcmd.Millis
+		want     lockcmd.Outcome
 		violates bool
 	}{
-		{"high", X, day, Granted, false},
-		{"mid/6", X, day, Granted, false},
-		{"mid/5", S, day, Granted, false},
-		{"unranked", X, day, Granted, false},
-		{"off", X, day, Granted, false},
-		{"low", X, 0, Granted, false},
-		{"warn", X, day, Granted, true},
-		{"low", X, day, Rejected, true},
-		{"mid/4", X, day, Rejected, true},
-		{"mid/5", X, day, Rejected, true},
+		{"high", lockcmd.X, day, lockcmd.Granted, false},
+		{"mid/6", lockcmd.X, day, lockcmd.Granted, false},
+		{"mid/5", lockcmd.S, day, lockcmd.Granted, false},
+		{"unranked", lockcmd.X, day, lockcmd.Granted, false},
+		{"off", lockcmd.X, day, lockcmd.Granted, false},
+		{"low", lockcmd.X, 0, lockcmd.Granted, false},
+		{"warn", lockcmd.X, day, lockcmd.Granted, true},
+		{"low", lockcmd.X, day, lockcmd.Rejected, true},
+		{"mid/4", lockcmd.X, day, lockcmd.Rejected, true},
+		{"mid/5", lockcmd.X, day, lockcmd.Rejected, true},
 	} {
 		for _, owner := range []string{"outer", "nested", "enclosed"} {
 			t.Run(fmt.Sprint(c, owner), func(t *testing.T) {
 				f := newFixture(1)
-				f.mustApply(t, ranks, Done)
-				held := f.mustApply(t, f.acquireIn(S, 1, "outer", "mid/5"), Granted).Grant.ID
-				f.mustApply(t, f.acquireX(1, "outer", "other"), Granted)
+				f.mustApply(t, ranks, lockcmd.Done)
+				held := f.mustApply(t, f.acquireIn(lockcmd.S, 1, "outer", "mid/5"), lockcmd.Granted).Grant.ID
+				f.mustApply(t, f.acquireX(1, "outer", "other"), lockcmd.Granted)
 				a := f.acquireIn(c.mode, 1, owner, c.name)
-				a.WaitLimit, a.Parents = c.wait, []GrantRef{{Grant: held}}
+				a.WaitLimit, a.Parents = c.wait, []lockcmd.GrantRef{{Grant: held}}
 				violates := c.violates
 				if owner == "enclosed" { // HF-5.5: a self-deadlock is reported instead of a violation
 					a.Parents, a.Enclosing, violates = nil, a.Parents, violates && c.name != "mid/5"

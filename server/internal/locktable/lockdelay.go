@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -13,12 +14,12 @@ type tombstonesByGrant = sortedMap[*tombstone]
 
 // addTombstone blocks the claims of a grant that has ended, for its lock delay or the rest of its
 // minimum hold (HF-4.11, HF-28.1).
-func (t *Table) addTombstone(g *grant, delay Millis) {
+func (t *Table) addTombstone(g *grant, delay lockcmd.Millis) {
 	s := g.session()
 	ts := &tombstone{grant: g.id, namespace: s.namespace, principal: s.principal, deadline: t.globals.time + delay}
-	ts.minHold = g.ended != RevokedByOperator && delay == g.minHoldLeft()
+	ts.minHold = g.ended != lockcmd.RevokedByOperator && delay == g.minHoldLeft()
 	ts.imposed = s.isEvicted()
-	ts.minHoldOnly = ts.minHold && !ts.imposed && (g.LockDelay == 0 || !g.ended.unclean())
+	ts.minHoldOnly = ts.minHold && !ts.imposed && (g.LockDelay == 0 || !g.ended.Unclean())
 	if t.isV0() {
 		ts.minHold, ts.imposed, ts.minHoldOnly = delay == g.minHoldLeft(), false, false
 	}
@@ -42,12 +43,12 @@ func (t *Table) attachTombstone(ts *tombstone) {
 			l.tombstones = new(tombstonesByGrant)
 		}
 		mapOf(l.tombstones).Set(ts.grant, ts)
-		if c.takesPermits() {
+		if c.TakesPermits() {
 			l.ensureSemaphore(c.Permits).addTombstone(ts.grant, c.Take)
 		}
 		l.countTombstone(ts, c, +1)
 	}
-	ts.timer = timer{kind: tombstoneTimer, id: Index{Entry: uint64(ts.grant)}}
+	ts.timer = timer{kind: tombstoneTimer, id: lockcmd.Index{Entry: uint64(ts.grant)}}
 	if !ts.expired {
 		t.deadlines.set(&ts.timer, ts.deadline)
 	}
@@ -64,7 +65,7 @@ func (t *Table) dropTombstone(ts *tombstone) {
 		if mapOf(l.tombstones).Len() == 0 {
 			l.tombstones = nil
 		}
-		if c.takesPermits() {
+		if c.TakesPermits() {
 			l.semaphore.removeTombstone(ts.grant)
 		}
 		l.countTombstone(ts, c, -1)
@@ -75,14 +76,14 @@ func (t *Table) dropTombstone(ts *tombstone) {
 	t.store.drop(ts)
 }
 
-func (l *lock) countTombstone(ts *tombstone, c Claim, n int32) {
+func (l *lock) countTombstone(ts *tombstone, c lockcmd.Claim, n int32) {
 	l.delayed[c.Mode] += n
 	if ts.minHoldOnly {
 		l.minHolds[c.Mode] += n
 	}
 	if ts.imposed {
 		l.imposed[c.Mode] += n
-		if c.takesPermits() {
+		if c.TakesPermits() {
 			l.semaphore.imposed += int64(n) * int64(c.Take)
 		}
 	}
@@ -111,12 +112,12 @@ func (qe *queueEntry) blockingTombstones() int32 {
 }
 
 // clearTombstone removes a tombstone on behalf of an operator (HF-28.4).
-func (t *Table) clearTombstone(c *ClearTombstone) {
+func (t *Table) clearTombstone(c *lockcmd.ClearTombstone) {
 	ts, allowed := t.tombstoneToClear(c, t.accessOf(c.Sender()))
 	switch {
 	case !t.require(allowed):
 	case ts == nil:
-		t.reject(NoSuchTombstone)
+		t.reject(lockcmd.NoSuchTombstone)
 	default:
 		t.succeed()
 		t.deadlines.remove(&ts.timer)
@@ -127,21 +128,21 @@ func (t *Table) clearTombstone(c *ClearTombstone) {
 
 // tombstoneToClear returns the command's target, or nil, and whether the sender may clear it. Intention
 // claims on the ancestors of other claims need no permission.
-func (t *Table) tombstoneToClear(c *ClearTombstone, access *policy.Access) (_ *tombstone, allowed bool) {
+func (t *Table) tombstoneToClear(c *lockcmd.ClearTombstone, access *policy.Access) (_ *tombstone, allowed bool) {
 	ts, allowed := t.tombstones[c.Grant], access.Allows(policy.Revoke, c.Namespace, c.Name)
 	if ts == nil || ts.expired || ts.namespace != c.Namespace {
 		return nil, allowed
 	}
-	if _, found := findClaim(ts.claims, c.Name); !found {
+	if _, found := lockcmd.FindClaim(ts.claims, c.Name); !found {
 		return nil, allowed
 	}
 	t.meter.add(entrySteps * len(ts.claims))
 	hasChild := map[string]bool{}
 	for _, claim := range ts.claims {
-		hasChild[parentOf(claim.Name)] = true
+		hasChild[lockcmd.ParentOf(claim.Name)] = true
 	}
-	return ts, allowed && !slices.ContainsFunc(ts.claims, func(claim Claim) bool {
-		implied := hasChild[claim.Name] && !claim.Mode.Covers(S) && claim.Take == 0
+	return ts, allowed && !slices.ContainsFunc(ts.claims, func(claim lockcmd.Claim) bool {
+		implied := hasChild[claim.Name] && !claim.Mode.Covers(lockcmd.S) && claim.Take == 0
 		return !implied && !access.Allows(policy.Revoke, ts.namespace, claim.Name)
 	})
 }
@@ -150,7 +151,7 @@ func (t *Table) tombstoneToClear(c *ClearTombstone, access *policy.Access) (_ *t
 func (l *lock) eachTombstone() iter.Seq[*tombstone] {
 	return func(yield func(*tombstone) bool) {
 		if l.tombstones != nil {
-			mapOf(l.tombstones).Scan(func(_ GrantID, ts *tombstone) bool { return yield(ts) })
+			mapOf(l.tombstones).Scan(func(_ lockcmd.GrantID, ts *tombstone) bool { return yield(ts) })
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package locktable
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // Minimum hold (HF-28.1).
 //
@@ -38,22 +42,22 @@ func (t *Table) wakeForMinHolds(g *grant) {
 }
 
 // minHoldLeft returns the rest of the grant's minimum hold, or 0. It ends at an operator's deadline.
-func (g *grant) minHoldLeft() Millis {
+func (g *grant) minHoldLeft() lockcmd.Millis {
 	if g.MinHold == 0 {
 		return 0
 	}
 	if t := g.table(); t.isV0() {
 		return max(0, g.grantedAt+g.MinHold-t.globals.time)
 	}
-	return max(0, earlier(g.grantedAt+g.MinHold, g.due())-g.table().globals.time)
+	return max(0, lockcmd.EarlierDeadline(g.grantedAt+g.MinHold, g.due())-g.table().globals.time)
 }
 
 // blockedAfter returns how long the grant's claims would stay blocked if it ended now.
-func (g *grant) blockedAfter(reason EndReason) Millis {
+func (g *grant) blockedAfter(reason lockcmd.EndReason) lockcmd.Millis {
 	switch {
-	case reason == RevokedByOperator && !g.table().isV0():
+	case reason == lockcmd.RevokedByOperator && !g.table().isV0():
 		return g.LockDelay
-	case reason.unclean():
+	case reason.Unclean():
 		return max(g.LockDelay, g.minHoldLeft())
 	default:
 		return g.minHoldLeft()
@@ -62,7 +66,7 @@ func (g *grant) blockedAfter(reason EndReason) Millis {
 
 // claimsToAuthorize returns the claims on which a renewal needs the lock action. Only one that lengthens the
 // minimum hold has any, because that outlasts the grant (HF-15.2).
-func (g *grant) claimsToAuthorize(c *Renew) []Claim {
+func (g *grant) claimsToAuthorize(c *lockcmd.Renew) []lockcmd.Claim {
 	if c.MinHold <= g.minHoldLeft() || g.table().isV0() {
 		return nil
 	}
@@ -70,14 +74,14 @@ func (g *grant) claimsToAuthorize(c *Renew) []Claim {
 }
 
 // checkRenewal rejects the command and returns false if the grant may not have the new durations.
-func (t *Table) checkRenewal(g *grant, c *Renew) bool {
+func (t *Table) checkRenewal(g *grant, c *lockcmd.Renew) bool {
 	return t.requireLock(&c.Caller, g.session().namespace, g.claimsToAuthorize(c)) &&
 		!t.rejectViolation(t.changeViolation(g, c.Lease, c.MinHold)) &&
-		(c.MinHold == 0 || t.checkQuotas(&g.session().tenant, Usage{Bytes: g.missingReservation()}))
+		(c.MinHold == 0 || t.checkQuotas(&g.session().tenant, lockcmd.Usage{Bytes: g.missingReservation()}))
 }
 
 // changeDurations applies the options of a renewal (HF-28.3).
-func (t *Table) changeDurations(g *grant, c *Renew) {
+func (t *Table) changeDurations(g *grant, c *lockcmd.Renew) {
 	if c.Lease > 0 && g.Lease > 0 {
 		t.store.touch(g.header())
 		g.Lease = c.Lease
@@ -91,11 +95,11 @@ func (t *Table) changeDurations(g *grant, c *Renew) {
 
 // usage returns what the tombstone counts toward its tenant's quotas. A minimum hold can last for
 // days, so it keeps the place of its grant.
-func (ts *tombstone) usage() Usage {
+func (ts *tombstone) usage() lockcmd.Usage {
 	if ts.minHold {
-		return Usage{Grants: 1, Bytes: ts.bytes()}
+		return lockcmd.Usage{Grants: 1, Bytes: ts.bytes()}
 	}
-	return Usage{Bytes: ts.bytes()}
+	return lockcmd.Usage{Bytes: ts.bytes()}
 }
 
 // chargeTombstone charges a tombstone to its tenant if sign is +1, and refunds it if sign is -1.
@@ -104,6 +108,6 @@ func (t *Table) chargeTombstone(ts *tombstone, sign int64) {
 	if t.isV0() {
 		u.Bytes -= delayedClaimSize * int64(len(ts.claims))
 	}
-	tn.charge(Usage{Grants: sign * u.Grants, Bytes: sign * u.Bytes})
+	tn.charge(lockcmd.Usage{Grants: sign * u.Grants, Bytes: sign * u.Bytes})
 	t.removeIfUnused(tn)
 }

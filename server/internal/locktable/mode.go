@@ -1,104 +1,33 @@
 package locktable
 
-// Mode is a multiple-granularity lock mode (HF-3.1).
-type Mode uint8
-
-// The modes are intention shared, intention exclusive, shared, shared with intention exclusive, and
-// exclusive. None is the absence of a claim.
-const (
-	None Mode = iota
-	IS
-	IX
-	S
-	SIX
-	X
-	modeCount
-)
-
-// compatible is the compatibility matrix of HF-3.1.
-var compatible = [modeCount][modeCount]bool{
-	None: {true, true, true, true, true, true},
-	IS:   {true, true, true, true, true, false},
-	IX:   {true, true, true, false, false, false},
-	S:    {true, true, false, true, false, false},
-	SIX:  {true, true, false, false, false, false},
-	X:    {true, false, false, false, false, false},
-}
-
-// Compatible reports whether two owners may hold the same name in these modes (HF-3.1).
-func (m Mode) Compatible(other Mode) bool { return compatible[m][other] }
-
-// Join returns the weakest mode that covers both m and other (HF-3.2).
-func (m Mode) Join(other Mode) Mode {
-	switch {
-	case m.Covers(other):
-		return m
-	case other.Covers(m):
-		return other
-	default: // S and IX are the only incomparable pair
-		return SIX
-	}
-}
-
-// Covers reports whether m is at least as strong as other.
-func (m Mode) Covers(other Mode) bool {
-	switch other {
-	case None:
-		return true
-	case IX:
-		return m == IX || m == SIX || m == X
-	case S:
-		return m == S || m == SIX || m == X
-	default:
-		return m >= other
-	}
-}
-
-// Implied returns the intention mode that a claim in mode m needs on each ancestor (HF-3.3).
-func (m Mode) Implied() Mode {
-	switch m {
-	case X, SIX, IX:
-		return IX
-	case S, IS:
-		return IS
-	default:
-		return None
-	}
-}
-
-// Valid reports whether m is a defined mode other than None.
-func (m Mode) Valid() bool { return m > None && m < modeCount }
-
-func (m Mode) String() string {
-	return [...]string{"none", "IS", "IX", "S", "SIX", "X", "?"}[min(m, modeCount)]
-}
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 
 // modeCounts holds one counter per mode.
-type modeCounts [modeCount]int32
+type modeCounts [lockcmd.ModeCount]int32
 
 // conflicting sums the counters of the modes that conflict with m. It unrolls the compatibility
 // matrix because it runs at every step of a deadlock search.
-func (c *modeCounts) conflicting(m Mode) int32 {
+func (c *modeCounts) conflicting(m lockcmd.Mode) int32 {
 	switch m {
-	case IS:
-		return c[X]
-	case IX:
-		return c[S] + c[SIX] + c[X]
-	case S:
-		return c[IX] + c[SIX] + c[X]
-	case SIX:
-		return c[IX] + c[S] + c[SIX] + c[X]
-	case X:
-		return c[IS] + c[IX] + c[S] + c[SIX] + c[X]
+	case lockcmd.IS:
+		return c[lockcmd.X]
+	case lockcmd.IX:
+		return c[lockcmd.S] + c[lockcmd.SIX] + c[lockcmd.X]
+	case lockcmd.S:
+		return c[lockcmd.IX] + c[lockcmd.SIX] + c[lockcmd.X]
+	case lockcmd.SIX:
+		return c[lockcmd.IX] + c[lockcmd.S] + c[lockcmd.SIX] + c[lockcmd.X]
+	case lockcmd.X:
+		return c[lockcmd.IS] + c[lockcmd.IX] + c[lockcmd.S] + c[lockcmd.SIX] + c[lockcmd.X]
 	default:
 		return 0
 	}
 }
 
 // join returns the join of the modes with a positive count.
-func (c *modeCounts) join() Mode {
-	m := None
-	for other := IS; other < modeCount; other++ {
+func (c *modeCounts) join() lockcmd.Mode {
+	m := lockcmd.None
+	for other := lockcmd.IS; other < lockcmd.ModeCount; other++ {
 		if c[other] > 0 {
 			m = m.Join(other)
 		}
@@ -107,9 +36,9 @@ func (c *modeCounts) join() Mode {
 }
 
 // keepCompatible zeroes the counters of the modes that conflict with m.
-func (c *modeCounts) keepCompatible(m Mode) {
+func (c *modeCounts) keepCompatible(m lockcmd.Mode) {
 	for other := range c {
-		if !compatible[m][other] {
+		if !m.Compatible(lockcmd.Mode(other)) {
 			c[other] = 0
 		}
 	}

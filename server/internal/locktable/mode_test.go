@@ -1,15 +1,19 @@
 package locktable
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // modeCounts.conflicting duplicates the compatibility matrix for speed.
 func TestConflictCountsMatchCompatibilityMatrix(t *testing.T) {
-	for other := None; other < modeCount; other++ {
+	for other := lockcmd.None; other < lockcmd.ModeCount; other++ {
 		var counts modeCounts
 		counts[other] = 1
-		for m := None; m < modeCount; m++ {
-			if got := counts.conflicting(m) == 0; got != compatible[m][other] {
-				t.Errorf("compatibility of %v and %v: matrix has %v, counts imply %v", m, other, compatible[m][other], got)
+		for m := lockcmd.None; m < lockcmd.ModeCount; m++ {
+			if got := counts.conflicting(m) == 0; got != m.Compatible(other) {
+				t.Errorf("compatibility of %v and %v: matrix has %v, counts imply %v", m, other, m.Compatible(other), got)
 			}
 		}
 	}

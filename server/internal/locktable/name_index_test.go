@@ -8,28 +8,29 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-9.1: listings are complete and sorted while locks overflow from the recent array into buckets.
 func TestListingStaysSortedUnderChurn(t *testing.T) {
 	table, rng := New(), rand.New(rand.NewPCG(1, 2))
 	index := uint64(0)
-	apply := func(commands ...Command) []Result {
+	apply := func(commands ...lockcmd.Command) []lockcmd.Result {
 		index++
-		return table.Apply(Batch{Index: index, Version: 1, Commands: commands}).Results
+		return table.Apply(lockcmd.Batch{Index: index, Version: 1, Commands: commands}).Results
 	}
-	apply(&OpenSession{Namespace: DefaultNamespace, TTL: day})
-	held := map[string]GrantID{}
+	apply(&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day})
+	held := map[string]lockcmd.GrantID{}
 	for range 6 {
 		for range maxRecentLocks {
 			name := fmt.Sprintf("%c/%d", 'a'+rng.IntN(3), rng.IntN(1_000_000))
 			if held[name] == 0 {
-				held[name] = apply(&Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{Name: name, Mode: S}}})[0].Grant.ID
+				held[name] = apply(&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.S}}})[0].Grant.ID
 			}
 		}
 		for name, grant := range held {
 			if rng.IntN(2) == 0 {
-				apply(&Release{Caller: Caller{Session: 1}, Grant: grant})
+				apply(&lockcmd.Release{Caller: lockcmd.Caller{Session: 1}, Grant: grant})
 				delete(held, name)
 			}
 		}
@@ -51,11 +52,11 @@ func TestBucketsSplitAndMerge(t *testing.T) {
 	slices.Reverse(descending)
 	rng.Shuffle(locks, func(i, j int) { mixed[i], mixed[j] = mixed[j], mixed[i] })
 
-	f, held := newFixture(1), map[string]GrantID{}
+	f, held := newFixture(1), map[string]lockcmd.GrantID{}
 	orders := [][]string{ascending, descending, mixed}
 	for round := range 6 {
 		for _, name := range orders[round%3] {
-			held[name] = f.mustApply(t, f.acquireX(1, "", name), Granted).Grant.ID
+			held[name] = f.mustApply(t, f.acquireX(1, "", name), lockcmd.Granted).Grant.ID
 		}
 		if round%2 == 1 {
 			f.Table = f.restored(t)
@@ -63,11 +64,11 @@ func TestBucketsSplitAndMerge(t *testing.T) {
 		for names := range slices.Chunk(orders[round/2], locks*3/10) {
 			f.mustList(t, held)
 			for _, name := range names {
-				f.mustApply(t, &Release{Caller: f.caller(1, 0), Grant: held[name]}, Done)
+				f.mustApply(t, &lockcmd.Release{Caller: f.caller(1, 0), Grant: held[name]}, lockcmd.Done)
 				delete(held, name)
 			}
 		}
-		if s := &f.namespaces[DefaultNamespace].names; len(s.ranges) != 1 || len(s.buckets) != 1+len(s.freeBuckets) {
+		if s := &f.namespaces[lockcmd.DefaultNamespace].names; len(s.ranges) != 1 || len(s.buckets) != 1+len(s.freeBuckets) {
 			t.Fatalf("round %d: empty index has %d ranges, and %d of %d buckets are free",
 				round, len(s.ranges), len(s.freeBuckets), len(s.buckets))
 		}
@@ -77,27 +78,27 @@ func TestBucketsSplitAndMerge(t *testing.T) {
 // HF-1.2: a restore builds a separate name index for each namespace.
 func TestRestoredLocksAreListedInTheirNamespaces(t *testing.T) {
 	f := newFixture(1)
-	f.mustApply(t, &OpenSession{Namespace: "other", TTL: day}, Done)
-	held := map[string]GrantID{}
+	f.mustApply(t, &lockcmd.OpenSession{Namespace: "other", TTL: day}, lockcmd.Done)
+	held := map[string]lockcmd.GrantID{}
 	for i := range 2 * maxBucketSize {
-		held[fmt.Sprint("rows/", i)] = f.mustApply(t, f.acquireX(1, "", fmt.Sprint("rows/", i)), Granted).Grant.ID
-		f.mustApply(t, &Acquire{Caller: Caller{Session: 2}, Claims: []Claim{{Name: fmt.Sprint("rows/", 2*i), Mode: X}}}, Granted)
+		held[fmt.Sprint("rows/", i)] = f.mustApply(t, f.acquireX(1, "", fmt.Sprint("rows/", i)), lockcmd.Granted).Grant.ID
+		f.mustApply(t, &lockcmd.Acquire{Caller: lockcmd.Caller{Session: 2}, Claims: []lockcmd.Claim{{Name: fmt.Sprint("rows/", 2*i), Mode: lockcmd.X}}}, lockcmd.Granted)
 	}
 	f.restored(t).mustList(t, held)
 }
 
 // Validation rejects these names, but a corrupt snapshot that contains one must not cause a panic.
 func TestNamesWithNULBytesAreSorted(t *testing.T) {
-	f, held := newFixture(1), map[string]GrantID{}
+	f, held := newFixture(1), map[string]lockcmd.GrantID{}
 	for _, name := range []string{"a\x00", "a" + strings.Repeat("\x00", 20), "a"} {
-		held[name] = f.mustApply(t, f.acquireX(1, "", name), Granted).Grant.ID
+		held[name] = f.mustApply(t, f.acquireX(1, "", name), lockcmd.Granted).Grant.ID
 	}
 	f.restored(t).mustList(t, held)
 }
 
 // mustList checks the invariants and that listings contain exactly the held names and their
 // parents.
-func (t *Table) mustList(tb testing.TB, held map[string]GrantID) {
+func (t *Table) mustList(tb testing.TB, held map[string]lockcmd.GrantID) {
 	tb.Helper()
 	if err := t.CheckInvariants(); err != nil {
 		tb.Fatal(err)
@@ -114,7 +115,7 @@ func (t *Table) listNames(prefix string) (names []string) {
 	after := ""
 	for more := true; more; {
 		var page []LockView
-		page, more = t.Locks(DefaultNamespace, prefix, after, 1000)
+		page, more = t.Locks(lockcmd.DefaultNamespace, prefix, after, 1000)
 		for _, l := range page {
 			names = append(names, l.Name)
 			after = l.Name
@@ -124,7 +125,7 @@ func (t *Table) listNames(prefix string) (names []string) {
 }
 
 // expectedNames returns the sorted held names and their parents in the subtree of prefix.
-func expectedNames(held map[string]GrantID, prefix string) (names []string) {
+func expectedNames(held map[string]lockcmd.GrantID, prefix string) (names []string) {
 	for name := range held {
 		parent, _, _ := strings.Cut(name, "/")
 		names = append(names, name, parent)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // namespace is the derived state of one namespace (HF-1.2). Waiters and deadlocks never span
@@ -29,8 +30,8 @@ type namespace struct {
 	branching     *sortedSet[*owner]  // see updateBranching
 	pendingGrants *backlogItem        // see deferGrants
 
-	children map[GrantID]*list.List[*childLink] // waiters by parent grant, in order of arrival
-	overlaps int                                // number of overlapped locks
+	children map[lockcmd.GrantID]*list.List[*childLink] // waiters by parent grant, in order of arrival
+	overlaps int                                        // number of overlapped locks
 
 	permitWaits    int      // queue entries that take permits
 	permitSuspects []*owner // see deadlock_permits.go
@@ -106,7 +107,7 @@ func (ns *namespace) newLock(name string) *lock {
 // findAll returns the lock of each expanded claim, or nil where it does not exist. It follows
 // cached parent pointers, so a deep name usually takes two index lookups. The result is valid until
 // the next call.
-func (ns *namespace) findAll(claims []Claim) []*lock {
+func (ns *namespace) findAll(claims []lockcmd.Claim) []*lock {
 	found := slices.Grow(ns.t.lockBuf[:0], len(claims))[:len(claims)]
 	var after *lock
 	for i, c := range slices.Backward(claims) {
@@ -125,7 +126,7 @@ func (ns *namespace) findAll(claims []Claim) []*lock {
 // of name.
 func (ns *namespace) findAndCacheParent(name string, next *lock) *lock {
 	l := ns.find(name)
-	if next != nil && next.inflated() && parentOf(next.name) == name {
+	if next != nil && next.inflated() && lockcmd.ParentOf(next.name) == name {
 		next.parent = l
 	}
 	return l

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Nested grants (HF-5.4, HF-5.5).
@@ -32,17 +33,17 @@ import (
 // nesting has the parents of a request or grant, which may have ended. The slices are in ascending
 // order and are never modified.
 type nesting struct {
-	parents []GrantID
-	entered []GrantID // a subset of parents
+	parents []lockcmd.GrantID
+	entered []lockcmd.GrantID // a subset of parents
 }
 
-func (n *nesting) enters(id GrantID) bool {
+func (n *nesting) enters(id lockcmd.GrantID) bool {
 	_, found := slices.BinarySearch(n.entered, id)
 	return found
 }
 
 // union returns the IDs that are in either of two ascending lists. It may return one of them.
-func union(a, b []GrantID) []GrantID {
+func union(a, b []lockcmd.GrantID) []lockcmd.GrantID {
 	switch {
 	case len(b) == 0:
 		return a
@@ -55,14 +56,14 @@ func union(a, b []GrantID) []GrantID {
 }
 
 // resolveNesting returns the valid parents of an acquire.
-func (t *Table) resolveNesting(s *session, c *Acquire) nesting {
+func (t *Table) resolveNesting(s *session, c *lockcmd.Acquire) nesting {
 	entered := t.resolveParents(s, c.Owner, c.Parents)
 	return nesting{parents: union(entered, t.resolveParents(s, c.Owner, c.Enclosing)), entered: entered}
 }
 
 // resolveParents returns the listed grants that can be parents of a request, in ascending order.
-func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []GrantID {
-	var parents []GrantID
+func (t *Table) resolveParents(s *session, ownerKey string, refs []lockcmd.GrantRef) []lockcmd.GrantID {
+	var parents []lockcmd.GrantID
 	for _, ref := range refs {
 		if ref.Session == 0 {
 			ref.Session = s.id
@@ -83,9 +84,9 @@ func (t *Table) resolveParents(s *session, ownerKey string, refs []GrantRef) []G
 
 // conversionNesting returns the parents of g and the listed grants. Of the latter, an upgrade enters
 // only those that have entered g.
-func (t *Table) conversionNesting(g *grant, refs []GrantRef) nesting {
+func (t *Table) conversionNesting(g *grant, refs []lockcmd.GrantRef) nesting {
 	listed := t.resolveParents(g.session(), g.owner.key, refs)
-	children := slices.DeleteFunc(slices.Clone(listed), func(id GrantID) bool { return !t.grant(id).enters(g.id) })
+	children := slices.DeleteFunc(slices.Clone(listed), func(id lockcmd.GrantID) bool { return !t.grant(id).enters(g.id) })
 	if t.isV0() {
 		listed = children
 	}
@@ -94,38 +95,38 @@ func (t *Table) conversionNesting(g *grant, refs []GrantRef) nesting {
 
 // conflictingEnclosing returns the oldest live parent that is not entered and conflicts with one of the
 // expanded claims, and the last such claim. It returns nil if there is none.
-func (t *Table) conflictingEnclosing(n nesting, claims []Claim) (*grant, Claim) {
+func (t *Table) conflictingEnclosing(n nesting, claims []lockcmd.Claim) (*grant, lockcmd.Claim) {
 	if len(n.entered) == len(n.parents) {
-		return nil, Claim{}
+		return nil, lockcmd.Claim{}
 	}
 	for g := range t.liveGrants(n.parents) {
 		if n.enters(g.id) {
 			continue
 		}
 		for _, c := range slices.Backward(claims) {
-			if !compatible[c.Mode][g.modeOn(c.Name)] {
+			if !c.Mode.Compatible(g.modeOn(c.Name)) {
 				return g, c
 			}
 		}
 	}
-	return nil, Claim{}
+	return nil, lockcmd.Claim{}
 }
 
 // checkEnclosing rejects the command and returns false if the expanded claims would wait for an enclosing
 // grant (HF-5.5).
-func (t *Table) checkEnclosing(n nesting, claims []Claim) bool {
+func (t *Table) checkEnclosing(n nesting, claims []lockcmd.Claim) bool {
 	g, conflict := t.conflictingEnclosing(n, claims)
 	if g == nil {
 		return true
 	}
 	named := g.namedClaims(nil)
-	at := slices.IndexFunc(named, func(c Claim) bool { return lockname.InSubtree(c.Name, conflict.Name) })
-	t.rejectBecause(SelfDeadlock, newCause(WaitsForEnclosing, named[at].Name, int64(g.id)))
+	at := slices.IndexFunc(named, func(c lockcmd.Claim) bool { return lockname.InSubtree(c.Name, conflict.Name) })
+	t.rejectBecause(lockcmd.SelfDeadlock, lockcmd.NewCause(lockcmd.WaitsForEnclosing, named[at].Name, int64(g.id)))
 	return false
 }
 
 // liveGrants yields the listed grants that are held and not ending.
-func (t *Table) liveGrants(ids []GrantID) iter.Seq[*grant] {
+func (t *Table) liveGrants(ids []lockcmd.GrantID) iter.Seq[*grant] {
 	return func(yield func(*grant) bool) {
 		for _, id := range ids {
 			t.meter.visit(lookupSteps)
@@ -137,7 +138,7 @@ func (t *Table) liveGrants(ids []GrantID) iter.Seq[*grant] {
 }
 
 // nest records the parents of a new grant. It inherits the token of an entered one that covers the claims.
-func (t *Table) nest(g *grant, n nesting, claims []Claim) {
+func (t *Table) nest(g *grant, n nesting, claims []lockcmd.Claim) {
 	g.mutableExtras().nesting = n
 	for parent := range t.liveGrants(n.entered) {
 		if parent.covers(claims) {
@@ -158,7 +159,7 @@ func (r *request) ignores(g *grant) bool {
 // conflictingParents yields the live, entered parents whose hold on the entry's lock is incompatible with it.
 func (qe *queueEntry) conflictingParents(yield func(*grant) bool) {
 	for g := range qe.lock.ns.t.liveGrants(qe.request.entered) {
-		if !compatible[qe.mode][g.modeOn(qe.lock.name)] && !yield(g) {
+		if !qe.mode.Compatible(g.modeOn(qe.lock.name)) && !yield(g) {
 			return
 		}
 	}
@@ -215,7 +216,7 @@ func (g *grant) mayBlockWaiters() bool {
 			return true
 		}
 		for m, first := range g.table().lockOf(h).firstOf {
-			if first != nil && !compatible[h.mode][m] {
+			if first != nil && !h.mode.Compatible(lockcmd.Mode(m)) {
 				return true
 			}
 		}
@@ -316,7 +317,7 @@ func (r *request) firstInParentQueues() *request {
 	for g := range t.liveGrants(r.parents) {
 		for h := range g.eachHold() {
 			for m, qe := range t.lockOf(h).firstOf {
-				for ; qe != nil && !compatible[h.mode][m] && qe.request.label < first.label; qe = qe.nextInMode {
+				for ; qe != nil && !h.mode.Compatible(lockcmd.Mode(m)) && qe.request.label < first.label; qe = qe.nextInMode {
 					t.meter.visit(lookupSteps)
 					if w := qe.request; !w.ignores(g) && r.conflictsWith(w) {
 						first = w
@@ -346,11 +347,11 @@ func (t *Table) releaseParents(victim *request) {
 			continue
 		}
 		if r := g.pendingConvert; r != nil && r.isQueued() {
-			t.abortWait(r, Cancelled, VictimReleased, "")
+			t.abortWait(r, lockcmd.Cancelled, lockcmd.VictimReleased, "")
 			t.finishAborted(r)
 		}
 		if t.hasSearchSteps() {
-			t.scheduleEnd(g, VictimReleased, "")
+			t.scheduleEnd(g, lockcmd.VictimReleased, "")
 		} else {
 			t.enqueueBacklog(victim.ns, &backlogItem{kind: itemEndGrant, grant: g.id})
 		}
@@ -371,7 +372,7 @@ func (ns *namespace) addChild(r *request) {
 		return
 	}
 	if ns.children == nil {
-		ns.children = map[GrantID]*list.List[*childLink]{}
+		ns.children = map[lockcmd.GrantID]*list.List[*childLink]{}
 	}
 	ns.t.meter.add(lookupSteps * len(r.parents))
 	r.childLinks = make([]childLink, len(r.parents))
@@ -400,7 +401,7 @@ func (ns *namespace) removeChild(r *request) {
 }
 
 // childrenOf yields the waiters that have a grant as a parent, in order of arrival.
-func (ns *namespace) childrenOf(id GrantID) iter.Seq[*request] {
+func (ns *namespace) childrenOf(id lockcmd.GrantID) iter.Seq[*request] {
 	return func(yield func(*request) bool) {
 		children := ns.children[id]
 		if children == nil {
@@ -418,7 +419,7 @@ func (ns *namespace) childrenOf(id GrantID) iter.Seq[*request] {
 // updateOverlap recomputes l.overlapped after l.owners has changed.
 func (l *lock) updateOverlap() {
 	n := &l.owners
-	overlapped := n[X] > 0 && n.conflicting(X) > 1 || n[SIX] > 0 && n.conflicting(SIX) > 1 || n[S] > 0 && n[IX] > 0
+	overlapped := n[lockcmd.X] > 0 && n.conflicting(lockcmd.X) > 1 || n[lockcmd.SIX] > 0 && n.conflicting(lockcmd.SIX) > 1 || n[lockcmd.S] > 0 && n[lockcmd.IX] > 0
 	switch {
 	case overlapped && !l.overlapped:
 		l.ns.overlaps++
@@ -432,7 +433,7 @@ func (l *lock) updateOverlap() {
 // that ownerModeChanged would miss: nested ones, which depend on individual grants and not on an owner's
 // combined mode, and those that wait on a satisfied claim. It must not look up the holds of the hold's owner:
 // the grant may have unlinked this one, and the answer would then depend on owner.soleGrant, which a restore resets.
-func (l *lock) wakeNested(mode Mode, holder *owner) {
+func (l *lock) wakeNested(mode lockcmd.Mode, holder *owner) {
 	if l.nested > 0 {
 		l.wake(mode)
 	}
@@ -452,7 +453,7 @@ func (l *lock) wakeNested(mode Mode, holder *owner) {
 	}
 	for qe := l.first; qe != nil && budget <= 0; qe = qe.next {
 		ns.t.meter.add(1)
-		if qe.satisfied && !compatible[mode][qe.mode] {
+		if qe.satisfied && !mode.Compatible(qe.mode) {
 			ns.wokenRequests = append(ns.wokenRequests, qe.request)
 		}
 	}

@@ -3,18 +3,20 @@ package locktable
 import (
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // orderedJob acquires its claims one after another, and then releases them in reverse order.
 type orderedJob struct {
 	id     int
-	claims []Claim
-	held   []GrantRef
+	claims []lockcmd.Claim
+	held   []lockcmd.GrantRef
 }
 
 // runOrderedJobs runs n jobs at once, and fails the test unless all of them finish. Like an SDK, it makes each
 // acquire a new owner and lists the job's grants as enclosing. It returns the steps of the most expensive batch, and of all.
-func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []Claim) (worst, total int) {
+func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []lockcmd.Claim) (worst, total int) {
 	t.Helper()
 	const sessions = 16
 	f, waiting := newFixture(sessions), map[string]*orderedJob{}
@@ -22,19 +24,19 @@ func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []Claim) (worst,
 	for i := range n {
 		runnable = append(runnable, &orderedJob{id: i, claims: claimsOf(i)})
 	}
-	granted := func(j *orderedJob, outcome Outcome, id GrantID) {
-		if outcome != Granted {
+	granted := func(j *orderedJob, outcome lockcmd.Outcome, id lockcmd.GrantID) {
+		if outcome != lockcmd.Granted {
 			t.Fatalf("job %d has the outcome %v on %v", j.id, outcome, j.claims[len(j.held)])
 		}
-		j.held, runnable = append(j.held, GrantRef{Grant: id}), append(runnable, j)
+		j.held, runnable = append(j.held, lockcmd.GrantRef{Grant: id}), append(runnable, j)
 	}
-	apply := func(c Command) Result {
-		effects := f.apply([]Command{c})
+	apply := func(c lockcmd.Command) lockcmd.Result {
+		effects := f.apply([]lockcmd.Command{c})
 		result := effects.Results[0]
 		for ; ; effects = f.apply(nil) {
 			worst, total = max(worst, effects.Steps), total+effects.Steps
 			for _, e := range effects.Events {
-				if j := waiting[e.Owner]; j != nil && e.Kind == EventOutcome {
+				if j := waiting[e.Owner]; j != nil && e.Kind == lockcmd.EventOutcome {
 					delete(waiting, e.Owner)
 					granted(j, e.Outcome, e.Grant.ID)
 				}
@@ -46,15 +48,15 @@ func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []Claim) (worst,
 	}
 	for ; len(runnable) > 0; runnable = runnable[1:] {
 		j := runnable[0]
-		caller := Caller{Session: SessionID(1 + j.id%sessions)}
+		caller := lockcmd.Caller{Session: lockcmd.SessionID(1 + j.id%sessions)}
 		if len(j.held) == len(j.claims) {
 			for i := range j.held {
-				apply(&Release{Caller: caller, Grant: j.held[len(j.held)-1-i].Grant})
+				apply(&lockcmd.Release{Caller: caller, Grant: j.held[len(j.held)-1-i].Grant})
 			}
 			continue
 		}
-		a := &Acquire{Caller: caller, Owner: fmt.Sprint(j.id, "-", len(j.held)), Claims: []Claim{j.claims[len(j.held)]}, Enclosing: j.held, WaitLimit: day}
-		if r := apply(a); r.Outcome == Queued {
+		a := &lockcmd.Acquire{Caller: caller, Owner: fmt.Sprint(j.id, "-", len(j.held)), Claims: []lockcmd.Claim{j.claims[len(j.held)]}, Enclosing: j.held, WaitLimit: day}
+		if r := apply(a); r.Outcome == lockcmd.Queued {
 			waiting[a.Owner] = j
 		} else {
 			granted(j, r.Outcome, r.Grant.ID)
@@ -70,27 +72,29 @@ func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []Claim) (worst,
 // and do not scan its queue.
 func TestEnclosingGrantsKeepSearchesShort(t *testing.T) {
 	const n = 2000
-	x := func(name ...any) Claim { return Claim{Name: fmt.Sprint(name...), Mode: X} }
-	for name, claimsOf := range map[string]func(int) []Claim{
-		"own outer lock":       func(i int) []Claim { return []Claim{x("orders/", i), x("ledger")} },
-		"contended outer lock": func(i int) []Claim { return []Claim{x("orders/", i/2), x("ledger")} },
-		"shared outer lock": func(i int) []Claim {
+	x := func(name ...any) lockcmd.Claim { return lockcmd.Claim{Name: fmt.Sprint(name...), Mode: lockcmd.X} }
+	for name, claimsOf := range map[string]func(int) []lockcmd.Claim{
+		"own outer lock":       func(i int) []lockcmd.Claim { return []lockcmd.Claim{x("orders/", i), x("ledger")} },
+		"contended outer lock": func(i int) []lockcmd.Claim { return []lockcmd.Claim{x("orders/", i/2), x("ledger")} },
+		"shared outer lock": func(i int) []lockcmd.Claim {
 			if i == n/2 {
-				return []Claim{x("config")}
+				return []lockcmd.Claim{x("config")}
 			}
-			return []Claim{{Name: "config", Mode: S}, x("ledger")}
+			return []lockcmd.Claim{{Name: "config", Mode: lockcmd.S}, x("ledger")}
 		},
-		"outer permit": func(i int) []Claim { return []Claim{{Name: "pool", Mode: IX, Take: 1, Permits: n / 2}, x("ledger")} },
-		"table lock": func(i int) []Claim {
+		"outer permit": func(i int) []lockcmd.Claim {
+			return []lockcmd.Claim{{Name: "pool", Mode: lockcmd.IX, Take: 1, Permits: n / 2}, x("ledger")}
+		},
+		"table lock": func(i int) []lockcmd.Claim {
 			if i == n/2 {
-				return []Claim{x("orders")}
+				return []lockcmd.Claim{x("orders")}
 			}
-			return []Claim{x("orders/", i), x("ledger")}
+			return []lockcmd.Claim{x("orders/", i), x("ledger")}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			worst, total := runOrderedJobs(t, n, claimsOf)
-			if worst > DefaultTuning.Steps/3 || total > 500*n {
+			if worst > lockcmd.DefaultTuning.Steps/3 || total > 500*n {
 				t.Errorf("the worst batch took %d steps, and a job %d", worst, total/n)
 			}
 		})

@@ -6,29 +6,31 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // block models a scope of a program: it acquires a lock, runs its children concurrently, waits for
 // them, and releases the lock.
 type block struct {
-	claim    Claim
+	claim    lockcmd.Claim
 	parent   *block
 	children []*block
-	grant    GrantID
+	grant    lockcmd.GrantID
 	running  int // children that have not finished
 }
 
 // randomBlock builds a tree of blocks. An ordered tree cannot deadlock: each child stays within its
 // parent's lock or moves on to a later top-level name.
 func randomBlock(rng *rand.Rand, parent *block, depth int, ordered bool) *block {
-	root, mode := string(rune('a'+rng.IntN(2))), []Mode{X, X, S}[rng.IntN(3)]
+	root, mode := string(rune('a'+rng.IntN(2))), []lockcmd.Mode{lockcmd.X, lockcmd.X, lockcmd.S}[rng.IntN(3)]
 	if ordered && parent != nil {
 		root = string(rune(parent.claim.Name[0] + 1))
 		if rng.IntN(3) > 0 {
 			root, mode = parent.claim.Name, min(mode, parent.claim.Mode)
 		}
 	}
-	b := &block{claim: Claim{Name: root + []string{"", "/x", "/y"}[rng.IntN(3)], Mode: mode}, parent: parent}
+	b := &block{claim: lockcmd.Claim{Name: root + []string{"", "/x", "/y"}[rng.IntN(3)], Mode: mode}, parent: parent}
 	for range rng.IntN(depth + 1) {
 		b.children = append(b.children, randomBlock(rng, b, depth-1, ordered))
 	}
@@ -36,9 +38,9 @@ func randomBlock(rng *rand.Rand, parent *block, depth int, ordered bool) *block 
 	return b
 }
 
-func (b *block) parents() (refs []GrantRef) {
+func (b *block) parents() (refs []lockcmd.GrantRef) {
 	for p := b.parent; p != nil; p = p.parent {
-		refs = append(refs, GrantRef{Grant: p.grant})
+		refs = append(refs, lockcmd.GrantRef{Grant: p.grant})
 	}
 	return refs
 }
@@ -65,27 +67,27 @@ func (p *program) step() {
 	i := p.rng.IntN(len(p.runnable))
 	b := p.runnable[i]
 	p.runnable = slices.Delete(p.runnable, i, i+1)
-	var command Command = &Release{Caller: Caller{Session: 1}, Grant: b.grant}
+	var command lockcmd.Command = &lockcmd.Release{Caller: lockcmd.Caller{Session: 1}, Grant: b.grant}
 	if b.grant == 0 {
 		owner := strconv.Itoa(len(p.byOwner))
 		p.byOwner[owner] = b
-		command = &Acquire{
-			Caller: Caller{Session: 1}, Owner: owner, Claims: []Claim{b.claim}, WaitLimit: day,
+		command = &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: 1}, Owner: owner, Claims: []lockcmd.Claim{b.claim}, WaitLimit: day,
 			Priority: int32(p.rng.IntN(5) / 4), Parents: b.parents(),
 		}
 	}
-	for _, e := range p.apply([]Command{command}).Events {
+	for _, e := range p.apply([]lockcmd.Command{command}).Events {
 		switch b := p.byOwner[e.Owner]; {
-		case e.Kind == EventGranted || e.Outcome == Granted:
+		case e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted:
 			b.grant = e.Grant.ID
 			p.runnable = append(p.runnable, b.children...)
 			if b.running == 0 {
 				p.runnable = append(p.runnable, b)
 			}
-		case e.Outcome == DeadlockVictim:
+		case e.Outcome == lockcmd.DeadlockVictim:
 			p.victims++
 			p.finish(b)
-		case e.Kind == EventGrantEnded:
+		case e.Kind == lockcmd.EventGrantEnded:
 			p.finish(b)
 		}
 	}
@@ -125,16 +127,16 @@ func BenchmarkApplySiblings(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				f := newFixture(2)
-				f.mustApply(b, f.acquireX(1, "", "job"), Granted)
-				f.mustApply(b, f.acquireX(2, "", "job"), Queued)
+				f.mustApply(b, f.acquireX(1, "", "job"), lockcmd.Granted)
+				f.mustApply(b, f.acquireX(2, "", "job"), lockcmd.Queued)
 				for i := range tasks {
-					f.apply([]Command{&Acquire{
-						Caller: Caller{Session: 1}, Owner: fmt.Sprint(i), Claims: []Claim{{Name: name, Mode: X}}, WaitLimit: day,
-						Parents: []GrantRef{{Grant: 1}},
+					f.apply([]lockcmd.Command{&lockcmd.Acquire{
+						Caller: lockcmd.Caller{Session: 1}, Owner: fmt.Sprint(i), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: day,
+						Parents: []lockcmd.GrantRef{{Grant: 1}},
 					}})
 				}
 				for i := range tasks {
-					f.mustApply(b, &Release{Caller: Caller{Session: 1}, Grant: GrantID(2 + i)}, Done)
+					f.mustApply(b, &lockcmd.Release{Caller: lockcmd.Caller{Session: 1}, Grant: lockcmd.GrantID(2 + i)}, lockcmd.Done)
 				}
 			}
 		})
@@ -145,17 +147,17 @@ func BenchmarkApplySiblings(b *testing.B) {
 // of an owner that once had two grants are found.
 func TestEndingParentTakesEqualStepsAfterRestore(t *testing.T) {
 	f := newFixture(3)
-	other := f.mustApply(t, f.acquireX(1, "", "b"), Granted).Grant.ID
-	parent := f.mustApply(t, f.acquireX(1, "", "a"), Granted).Grant.ID
-	f.mustApply(t, &Release{Caller: f.caller(1, 0), Grant: other}, Done)
+	other := f.mustApply(t, f.acquireX(1, "", "b"), lockcmd.Granted).Grant.ID
+	parent := f.mustApply(t, f.acquireX(1, "", "a"), lockcmd.Granted).Grant.ID
+	f.mustApply(t, &lockcmd.Release{Caller: f.caller(1, 0), Grant: other}, lockcmd.Done)
 	child := f.acquireX(2, "", "a")
-	child.Parents = []GrantRef{{Grant: parent, Session: 1}}
-	f.mustApply(t, child, Granted)
-	f.mustApply(t, f.acquireX(3, "", "a"), Queued)
-	f.mustApply(t, f.acquireIn(S, 1, "", "a/x"), Queued)
+	child.Parents = []lockcmd.GrantRef{{Grant: parent, Session: 1}}
+	f.mustApply(t, child, lockcmd.Granted)
+	f.mustApply(t, f.acquireX(3, "", "a"), lockcmd.Queued)
+	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "", "a/x"), lockcmd.Queued)
 
 	restored := f.restored(t)
-	batch := Batch{Index: f.index + 1, Commands: []Command{&RevokeGrant{Grant: parent}}}
+	batch := lockcmd.Batch{Index: f.index + 1, Commands: []lockcmd.Command{&lockcmd.RevokeGrant{Grant: parent}}}
 	if got, want := restored.Apply(batch).Steps, f.Apply(batch).Steps; got != want {
 		t.Errorf("the restored table took %d steps, want %d", got, want)
 	}

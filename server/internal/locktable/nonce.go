@@ -1,18 +1,22 @@
 package locktable
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // A nonce deduplicates a command that opens a session and so cannot have a request ID yet (HF-7.4).
 
-func (c *OpenSession) nonceKey() nonceKey {
+func openSessionNonce(c *lockcmd.OpenSession) nonceKey {
 	return nonceKey{principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
 }
 
-func (c *Acquire) nonceKey() nonceKey {
+func acquireNonce(c *lockcmd.Acquire) nonceKey {
 	return nonceKey{acquire: true, principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
 }
 
-func (c *Cancel) nonceKey() nonceKey {
+func cancelNonce(c *lockcmd.Cancel) nonceKey {
 	return nonceKey{acquire: true, principal: c.Principal, namespace: c.Namespace, nonce: c.Nonce}
 }
 

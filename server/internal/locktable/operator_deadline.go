@@ -1,6 +1,10 @@
 package locktable
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // Operator deadlines (HF-28.12).
 //
@@ -16,21 +20,21 @@ import "cmp"
 
 // operatorDeadline is what operators have decided about the end of a grant.
 type operatorDeadline struct {
-	limit  Millis         // the end that a max_hold policy sets; 0 means none
-	notice *ReleaseNotice // nil unless a release was requested
+	limit  lockcmd.Millis         // the end that a max_hold policy sets; 0 means none
+	notice *lockcmd.ReleaseNotice // nil unless a release was requested
 }
 
 // due returns the earlier of the two deadlines, or 0.
-func (d operatorDeadline) due() Millis {
+func (d operatorDeadline) due() lockcmd.Millis {
 	if d.notice == nil {
 		return d.limit
 	}
-	return earlier(d.limit, d.notice.Deadline)
+	return lockcmd.EarlierDeadline(d.limit, d.notice.Deadline)
 }
 
 // orEarlier returns other if it is due before d, and otherwise d.
 func (d operatorDeadline) orEarlier(other operatorDeadline) operatorDeadline {
-	if earlier(d.due(), other.due()) == d.due() {
+	if lockcmd.EarlierDeadline(d.due(), other.due()) == d.due() {
 		return d
 	}
 	return other
@@ -42,8 +46,8 @@ type deadlineKey struct {
 	owner   ownerRef
 	lock    lockRef
 	subtree bool // the mode is S, SIX or X
-	due     Millis
-	grant   GrantID
+	due     lockcmd.Millis
+	grant   lockcmd.GrantID
 }
 
 func newDeadlineIndex() *sortedSet[deadlineKey] {
@@ -62,11 +66,11 @@ func newDeadlineIndex() *sortedSet[deadlineKey] {
 
 // deadlineKeys yields the keys under which a grant is indexed.
 func (g *grant) deadlineKeys(yield func(deadlineKey) bool) {
-	if g.due() == 0 || g.ending != NotEnded {
+	if g.due() == 0 || g.ending != lockcmd.NotEnded {
 		return
 	}
 	for h := range g.eachHold() {
-		if !yield(deadlineKey{g.owner.self, g.table().lockOf(h).self, h.mode.Covers(S), g.due(), g.id}) {
+		if !yield(deadlineKey{g.owner.self, g.table().lockOf(h).self, h.mode.Covers(lockcmd.S), g.due(), g.id}) {
 			return
 		}
 	}
@@ -97,7 +101,7 @@ func (t *Table) inheritedDeadline(spec *grantSpec) operatorDeadline {
 		return operatorDeadline{}
 	}
 	var first *grant
-	isEarlier := func(due Millis, id GrantID) bool {
+	isEarlier := func(due lockcmd.Millis, id lockcmd.GrantID) bool {
 		return due != 0 && (first == nil || due < first.due() || due == first.due() && id < first.id)
 	}
 	for i, l := range spec.locks {
@@ -140,7 +144,7 @@ func (spec *grantSpec) continues(g *grant) bool {
 		if i == len(spec.expanded) {
 			return false
 		}
-		if spec.locks[i] == l && (h.mode.Covers(S) || spec.continuesIntention(i)) {
+		if spec.locks[i] == l && (h.mode.Covers(lockcmd.S) || spec.continuesIntention(i)) {
 			return true
 		}
 	}
@@ -152,11 +156,11 @@ func (spec *grantSpec) continues(g *grant) bool {
 // IX, because an upgrade can make it so, and an upgrade inherits nothing.
 func (spec *grantSpec) continuesIntention(i int) bool {
 	c, l := spec.expanded[i], spec.locks[i]
-	if c.takesPermits() && l.hasPermitWaiters() || l.findWaiter(c.Mode.Join(IX), func(*request) bool { return true }) != nil {
+	if c.TakesPermits() && l.hasPermitWaiters() || l.findWaiter(c.Mode.Join(lockcmd.IX), func(*request) bool { return true }) != nil {
 		return true
 	}
-	_, named := findClaim(spec.named, c.Name)
-	return named && !c.takesPermits()
+	_, named := lockcmd.FindClaim(spec.named, c.Name)
+	return named && !c.TakesPermits()
 }
 
 // passedWaiter returns the first waiter that the request conflicts with, or could conflict with after an upgrade.
@@ -167,17 +171,17 @@ func (spec *grantSpec) passedWaiter() *request {
 		if l == nil {
 			continue
 		}
-		mode := IX
-		if _, named := findClaim(spec.named, l.name); named {
-			mode = X
+		mode := lockcmd.IX
+		if _, named := lockcmd.FindClaim(spec.named, l.name); named {
+			mode = lockcmd.X
 		}
 		for m, qe := range l.firstOf { // unlike firstConflicting, this includes satisfied entries
-			if qe != nil && !compatible[mode][m] && (first == nil || qe.isAheadOf(first)) {
+			if qe != nil && !mode.Compatible(lockcmd.Mode(m)) && (first == nil || qe.isAheadOf(first)) {
 				first = qe
 			}
 		}
 	}
-	if first == nil || spec.arrival.before(first.request.arrival) {
+	if first == nil || spec.arrival.Before(first.request.arrival) {
 		return nil
 	}
 	return first.request
@@ -197,7 +201,7 @@ func (t *Table) deadlineOfPassing(spec *grantSpec) operatorDeadline {
 	for i := range w.entries {
 		qe := &w.entries[i]
 		t.meter.add(entrySteps)
-		passed.expanded = append(passed.expanded, Claim{Name: qe.lock.name, Mode: qe.wanted, Take: qe.wantedTake})
+		passed.expanded = append(passed.expanded, lockcmd.Claim{Name: qe.lock.name, Mode: qe.wanted, Take: qe.wantedTake})
 		passed.locks = append(passed.locks, qe.lock)
 	}
 	return t.inheritedDeadline(&passed)
@@ -212,7 +216,7 @@ func (t *Table) deadlineOf(spec *grantSpec) operatorDeadline {
 	}
 	for _, c := range spec.named {
 		if maxHold := t.lockSettings(spec.owner.session.namespace, c).MaxHold; maxHold > 0 {
-			d.limit = earlier(d.limit, t.globals.time+maxHold)
+			d.limit = lockcmd.EarlierDeadline(d.limit, t.globals.time+maxHold)
 		}
 	}
 	return d

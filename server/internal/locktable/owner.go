@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // owner is the unit of mutual exclusion: a session and an owner key (HF-2.4). It is derived state,
@@ -204,8 +205,8 @@ func (o *owner) removeWait(r *request) {
 }
 
 // arrivalIndex returns the number of requests that arrived before the given index. They must be in order.
-func arrivalIndex(requests []*request, arrival Index) int {
-	return sort.Search(len(requests), func(i int) bool { return !requests[i].arrival.before(arrival) })
+func arrivalIndex(requests []*request, arrival lockcmd.Index) int {
+	return sort.Search(len(requests), func(i int) bool { return !requests[i].arrival.Before(arrival) })
 }
 
 // updateBranching maintains namespace.branching. A branching owner waits and also has a grant or a

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-2.4: owner keys are preserved exactly in blockers, in events, and in ended grants across a
@@ -12,18 +14,18 @@ import (
 func TestSimilarOwnerKeysAreDistinct(t *testing.T) {
 	keys := []string{"", "\x00", "a", "a\x00", "a\x00b", "12345678", "123456789", "12345678\x00"}
 	f := newFixture(1)
-	one := func(c Command) Effects {
+	one := func(c lockcmd.Command) lockcmd.Effects {
 		t.Helper()
-		effects := f.apply([]Command{c})
+		effects := f.apply([]lockcmd.Command{c})
 		if err := f.CheckInvariants(); err != nil {
 			t.Fatal(err)
 		}
 		return effects
 	}
-	acquire := func(key string, name int) Result {
-		return one(&Acquire{Caller: f.caller(1, 1000), Owner: key, Claims: []Claim{{Name: fmt.Sprint("a/", name), Mode: X}}}).Results[0]
+	acquire := func(key string, name int) lockcmd.Result {
+		return one(&lockcmd.Acquire{Caller: f.caller(1, 1000), Owner: key, Claims: []lockcmd.Claim{{Name: fmt.Sprint("a/", name), Mode: lockcmd.X}}}).Results[0]
 	}
-	var grants []GrantID
+	var grants []lockcmd.GrantID
 	for i, key := range keys {
 		grants = append(grants, acquire(key, i).Grant.ID)
 	}
@@ -35,16 +37,16 @@ func TestSimilarOwnerKeysAreDistinct(t *testing.T) {
 			switch r := acquire(key, i); {
 			case key == holder && r.Grant.Depth != 2:
 				t.Errorf("%q did not re-enter: %v", key, r)
-			case key != holder && (r.Outcome != Held || r.Blockers[0].Owner != holder):
+			case key != holder && (r.Outcome != lockcmd.Held || r.Blockers[0].Owner != holder):
 				t.Errorf("%q was not blocked by holder %q: %v", key, holder, r)
 			}
 		}
-		one(&Release{Caller: f.caller(1, 1000), Grant: grants[i]})
+		one(&lockcmd.Release{Caller: f.caller(1, 1000), Grant: grants[i]})
 	}
 	var encodings []string
 	for i, key := range keys {
 		g := f.grant(grants[i])
-		if ended := one(&Release{Caller: f.caller(1, 1000), Grant: g.id}).Events[0]; ended.Owner != key || g.owner.key != key {
+		if ended := one(&lockcmd.Release{Caller: f.caller(1, 1000), Grant: g.id}).Events[0]; ended.Owner != key || g.owner.key != key {
 			t.Errorf("grant of owner %q ended with owner %q in the event and %q in the table", key, ended.Owner, g.owner.key)
 		}
 		encodings = append(encodings, string(g.encode(nil)))
@@ -60,20 +62,20 @@ func TestSimilarOwnerKeysAreDistinct(t *testing.T) {
 // HF-5.1: re-entry and exclusion work the same before and after a restore.
 func TestOwnersSurviveRestore(t *testing.T) {
 	f := newFixture(1)
-	acquire := func(key string, mode Mode) Result {
-		return f.apply([]Command{&Acquire{Caller: f.caller(1, 0), Owner: key, Claims: []Claim{{Name: "a/b", Mode: mode}}}}).Results[0]
+	acquire := func(key string, mode lockcmd.Mode) lockcmd.Result {
+		return f.apply([]lockcmd.Command{&lockcmd.Acquire{Caller: f.caller(1, 0), Owner: key, Claims: []lockcmd.Claim{{Name: "a/b", Mode: mode}}}}).Results[0]
 	}
-	first := acquire("1", S).Grant.ID
-	acquire("2", S)
+	first := acquire("1", lockcmd.S).Grant.ID
+	acquire("2", lockcmd.S)
 	for _, table := range []*Table{f.Table, f.restored(t)} {
 		f.Table = table
 		if f.grantCount != 2 || f.owners.Len() != 2 {
 			t.Errorf("got %d grants and %d owners, want 2 of each", f.grantCount, f.owners.Len())
 		}
-		if r := acquire("3", X); r.Outcome != Held || r.BlockersTotal != 2 {
+		if r := acquire("3", lockcmd.X); r.Outcome != lockcmd.Held || r.BlockersTotal != 2 {
 			t.Errorf("new owner got %v, want Held with 2 blockers", r)
 		}
-		if r := acquire("1", S); r.Grant.ID != first || r.Grant.Depth != 2 {
+		if r := acquire("1", lockcmd.S); r.Grant.ID != first || r.Grant.Depth != 2 {
 			t.Errorf("existing owner did not re-enter: %v", r)
 		}
 		if err := f.CheckInvariants(); err != nil {
@@ -86,18 +88,18 @@ func TestOwnersSurviveRestore(t *testing.T) {
 func TestUncontendedAcquireAllocations(t *testing.T) {
 	const many = 1000
 	f := newFixture(1)
-	acquires, releases := make([]Command, many), make([]Command, many)
+	acquires, releases := make([]lockcmd.Command, many), make([]lockcmd.Command, many)
 	for i := range many {
-		caller, key := Caller{Session: 1}, strconv.Itoa(many+i)
-		acquires[i], releases[i] = &Acquire{Caller: caller, Owner: key, Claims: []Claim{{Name: key, Mode: X}}}, &Release{Caller: caller}
+		caller, key := lockcmd.Caller{Session: 1}, strconv.Itoa(many+i)
+		acquires[i], releases[i] = &lockcmd.Acquire{Caller: caller, Owner: key, Claims: []lockcmd.Claim{{Name: key, Mode: lockcmd.X}}}, &lockcmd.Release{Caller: caller}
 	}
 	allocations := testing.AllocsPerRun(10, func() {
 		for i, r := range f.apply(acquires).Results {
-			releases[i].(*Release).Grant = r.Grant.ID
+			releases[i].(*lockcmd.Release).Grant = r.Grant.ID
 		}
 		f.mustHold(t, many)
 		for i, e := range f.apply(releases).Events {
-			if key := acquires[i].(*Acquire).Owner; e.Owner != key {
+			if key := acquires[i].(*lockcmd.Acquire).Owner; e.Owner != key {
 				t.Fatalf("grant of owner %q ended with owner %q", key, e.Owner)
 			}
 		}

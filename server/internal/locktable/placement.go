@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -26,83 +27,26 @@ import (
 //
 // Only a served namespace has live sessions. The commands of a session therefore need no further check.
 
-// PlacementState is what a cluster does with a namespace.
-type PlacementState uint8
-
-// The states of one generation, in order.
-const (
-	Serving  PlacementState = iota
-	Draining                // only holders get new grants (HF-30.4)
-	Revoking                // the holders' sessions have ended, and nothing is granted (HF-30.5)
-	Lapsed                  // the move has timed out, so the namespace grants locks again (HF-30.4)
-	Sealed                  // no longer served, and ready for export (HF-30.6)
-	Away                    // in another cluster
-)
-
-func (s PlacementState) String() string {
-	if s > Away {
-		return fmt.Sprintf("state %d", s)
-	}
-	return [...]string{"serving", "draining", "revoking", "lapsed", "sealed", "away"}[s]
-}
-
-// Placement is this cluster's part in serving one namespace.
-type Placement struct {
-	Namespace  string
-	Generation uint64
-	State      PlacementState
-	Home       string // name of a cluster; the table does not interpret it
-}
-
-// After reports whether p supersedes other.
-func (p Placement) After(other Placement) bool {
-	return cmp.Or(cmp.Compare(p.Generation, other.Generation), cmp.Compare(p.State, other.State)) > 0
-}
-
 // maxDrainNotices bounds the events of the command that starts a drain.
 const maxDrainNotices = 10_000
 
-var drainNotice = &ReleaseNotice{ByOperator: true, ForMove: true}
-
-// Placement returns the placement of a namespace. One that was never set has generation 0, and is Away in a
-// member and Serving in any other cluster.
-func (a *AdmissionState) Placement(namespace string) Placement {
-	if p := a.placements[namespace]; p != nil {
-		return p.Placement
-	}
-	if a.Sharding.Enabled() && !a.Sharding.IsDirectory {
-		return Placement{Namespace: namespace, State: Away}
-	}
-	return Placement{Namespace: namespace}
-}
-
-// Serves reports whether the cluster accepts sessions and reads in a namespace.
-func (a *AdmissionState) Serves(namespace string) bool {
-	return !a.Sharding.Enabled() || a.Sharding.Reconciled && a.Placement(namespace).State < Sealed
-}
-
-// ArrivedAt returns the Raft index at which a namespace last stopped being Sealed or Away, or 0. This
-// cluster may lack its earlier events.
-func (a *AdmissionState) ArrivedAt(namespace string) uint64 {
-	if p := a.placements[namespace]; p != nil {
-		return p.arrivedAt
-	}
-	return 0
-}
+var drainNotice = &lockcmd.ReleaseNotice{ByOperator: true, ForMove: true}
 
 // Placement is short for AdmissionState().Placement.
-func (t *Table) Placement(namespace string) Placement { return t.admission.Placement(namespace) }
+func (t *Table) Placement(namespace string) lockcmd.Placement {
+	return t.admission.Placement(namespace)
+}
 
 // Placements returns the placements that have been set, sorted by namespace.
-func (t *Table) Placements() (all []Placement) {
-	for _, namespace := range slices.Sorted(maps.Keys(t.admission.placements)) {
+func (t *Table) Placements() (all []lockcmd.Placement) {
+	for _, namespace := range slices.Sorted(maps.Keys(t.placements)) {
 		all = append(all, t.Placement(namespace))
 	}
 	return all
 }
 
 // DrainingPlacements returns the placements that are Draining or Revoking, sorted by namespace.
-func (t *Table) DrainingPlacements() (all []Placement) {
+func (t *Table) DrainingPlacements() (all []lockcmd.Placement) {
 	for _, namespace := range slices.Sorted(maps.Keys(t.draining)) {
 		all = append(all, t.Placement(namespace))
 	}
@@ -119,12 +63,12 @@ func (t *Table) Remaining(namespace string) (grants, tombstones int) {
 
 // requireServed rejects a command that names a namespace which the cluster does not serve (HF-30.10). A
 // command for the sender's own retained session passes, so that it learns why that session ended.
-func (t *Table) requireServed(command Command) bool {
+func (t *Table) requireServed(command lockcmd.Command) bool {
 	subject := command.Subject()
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands have the namespace in their subject
-	case *OpenSession:
+	case *lockcmd.OpenSession:
 		subject.Namespace = c.Namespace
-	case *Acquire:
+	case *lockcmd.Acquire:
 		if c.Session == 0 {
 			subject.Namespace = c.Namespace
 		}
@@ -136,12 +80,12 @@ func (t *Table) requireServed(command Command) bool {
 	if s := t.sessions[subject.Session]; s.inNamespace(subject.Namespace) && s.principal == principal {
 		return true
 	}
-	t.reject(NotServed)
+	t.reject(lockcmd.NotServed)
 	t.result.Namespace = subject.Namespace
 	return false
 }
 
-func (t *Table) setPlacement(c *SetPlacement) {
+func (t *Table) setPlacement(c *lockcmd.SetPlacement) {
 	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
@@ -150,7 +94,7 @@ func (t *Table) setPlacement(c *SetPlacement) {
 		return
 	}
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
-	if next.State > Away || lockname.ValidateNamespace(next.Namespace) != nil {
+	if next.State > lockcmd.Away || lockname.ValidateNamespace(next.Namespace) != nil {
 		t.refuse(errors.New("invalid namespace or state"))
 		return
 	}
@@ -161,12 +105,12 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	next.Namespace, next.Home = strings.Clone(next.Namespace), strings.Clone(next.Home)
 	imported, err := t.checkPlacement(next, c.Settings)
 	var rest *policy.Policy // set if the namespace leaves
-	if err == nil && next.State == Away && previous.State != Away {
+	if err == nil && next.State == lockcmd.Away && previous.State != lockcmd.Away {
 		rest, err = t.policyWithout(next.Namespace)
 	}
 	if err != nil {
-		if c.MayDecline && previous.State == Away && next.State == Serving && len(c.Settings) > 0 {
-			next.State = Away
+		if c.MayDecline && previous.State == lockcmd.Away && next.State == lockcmd.Serving && len(c.Settings) > 0 {
+			next.State = lockcmd.Away
 			t.storePlacement(next, previous)
 		}
 		t.refuse(err)
@@ -180,17 +124,17 @@ func (t *Table) setPlacement(c *SetPlacement) {
 	t.storePlacement(next, previous)
 	//exhaustive:enforce
 	switch next.State {
-	case Serving, Lapsed:
-	case Draining:
+	case lockcmd.Serving, lockcmd.Lapsed:
+	case lockcmd.Draining:
 		t.requestReleases(next.Namespace, drainNotice)
-	case Revoking:
+	case lockcmd.Revoking:
 		t.evictSessions(next.Namespace, true)
-	case Sealed, Away:
+	case lockcmd.Sealed, lockcmd.Away:
 		t.evictSessions(next.Namespace, false)
 	}
 	if rest != nil {
 		t.replaceSettings(next.Namespace, rest, nil)
-		if previous.State == Sealed { // Otherwise no export has the tombstones.
+		if previous.State == lockcmd.Sealed { // Otherwise no export has the tombstones.
 			t.dropTombstonesLater(next.Namespace)
 		}
 	}
@@ -198,15 +142,15 @@ func (t *Table) setPlacement(c *SetPlacement) {
 }
 
 // checkPlacement returns the reason to refuse a placement, or else the settings to import, if any.
-func (t *Table) checkPlacement(p Placement, settings []byte) (imported *importPlan, err error) {
+func (t *Table) checkPlacement(p lockcmd.Placement, settings []byte) (imported *importPlan, err error) {
 	switch {
-	case len(settings) > 0 && p.State >= Sealed:
+	case len(settings) > 0 && p.State >= lockcmd.Sealed:
 		err = errors.New("a namespace that is not served cannot import settings")
 	case len(settings) > 0:
 		imported, err = t.planImport(t.batchVersion, p.Namespace, settings)
-	case p.State == Revoking: // The seal would be refused, after the holders had lost their locks.
+	case p.State == lockcmd.Revoking: // The seal would be refused, after the holders had lost their locks.
 		_, err = t.CheckExport(p.Namespace, true)
-	case p.State == Sealed:
+	case p.State == lockcmd.Sealed:
 		err = t.checkDrained(p.Namespace)
 	}
 	return imported, err
@@ -224,38 +168,39 @@ func (t *Table) checkDrained(namespace string) error {
 	return err
 }
 
-func (t *Table) storePlacement(next, previous Placement) {
+func (t *Table) storePlacement(next, previous lockcmd.Placement) {
 	p := &storedPlacement{Placement: next, arrivedAt: t.admission.ArrivedAt(next.Namespace)}
-	if previous.State >= Sealed && next.State < Sealed {
+	if previous.State >= lockcmd.Sealed && next.State < lockcmd.Sealed {
 		p.arrivedAt = t.at.Entry
 	}
 	t.replacePlacement(p)
 }
 
 func (t *Table) replacePlacement(p *storedPlacement) {
-	if old := t.admission.placements[p.Namespace]; old != nil {
+	if old := t.placements[p.Namespace]; old != nil {
 		t.store.drop(old)
 	}
-	t.admission = t.admission.clone()
-	t.admission.placements = maps.Clone(t.admission.placements)
+	t.admission = t.admission.Clone()
+	t.admission.Placements = maps.Clone(t.admission.Placements)
 	t.addPlacement(p)
 }
 
 // addPlacement requires that t.admission has not been published yet.
 func (t *Table) addPlacement(p *storedPlacement) {
-	t.admission.placements[p.Namespace] = p
+	t.placements[p.Namespace] = p
+	t.admission.Placements[p.Namespace] = lockcmd.PlacementRecord{Placement: p.Placement, ArrivedAt: p.arrivedAt}
 	t.store.add(p)
 	delete(t.draining, p.Namespace)
-	if p.State == Draining || p.State == Revoking {
+	if p.State == lockcmd.Draining || p.State == lockcmd.Revoking {
 		t.draining[p.Namespace] = p.State
 	}
 }
 
 // isDrained reports whether a move stops a request. A session with a grant is exempt until the revocation, because
 // it may need further locks, under any owner, before it can release those that it has (HF-30.4).
-func (t *Table) isDrained(s *session, parents []GrantID, declaration *Declaration) bool {
-	if state := t.draining[s.namespace]; state != Draining {
-		return state == Revoking
+func (t *Table) isDrained(s *session, parents []lockcmd.GrantID, declaration *lockcmd.Declaration) bool {
+	if state := t.draining[s.namespace]; state != lockcmd.Draining {
+		return state == lockcmd.Revoking
 	}
 	for range t.liveGrants(parents) {
 		return false
@@ -269,7 +214,7 @@ func (t *Table) isDrained(s *session, parents []GrantID, declaration *Declaratio
 }
 
 // requestReleases asks the holders of the oldest grants to release them, unless an operator already has.
-func (t *Table) requestReleases(namespace string, notice *ReleaseNotice) {
+func (t *Table) requestReleases(namespace string, notice *lockcmd.ReleaseNotice) {
 	var grants []*grant
 	for _, s := range t.liveSessionsIn(namespace) {
 		for g := range s.eachGrant() {
@@ -294,10 +239,10 @@ func (t *Table) evictSessions(namespace string, onlyHolders bool) {
 		for g := range s.eachGrant() {
 			if !g.isEnding() {
 				t.store.touch(g.header())
-				g.mutableExtras().LockDelay += max(0, earlier(s.deadline, earlier(g.leaseEnd, g.maxHoldEnd()))-t.globals.time)
+				g.mutableExtras().LockDelay += max(0, lockcmd.EarlierDeadline(s.deadline, lockcmd.EarlierDeadline(g.leaseEnd, g.maxHoldEnd()))-t.globals.time)
 			}
 		}
-		t.endSession(s, Moved, "")
+		t.endSession(s, lockcmd.Moved, "")
 		t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -60,7 +61,7 @@ func ReplaceExportedPolicy(settings []byte, entries policy.Document) ([]byte, er
 	return e.Encoder, nil
 }
 
-// CheckImport returns the reason why a SetPlacement with these settings would be refused now, or nil.
+// CheckImport returns the reason why a lockcmd.SetPlacement with these settings would be refused now, or nil.
 func (t *Table) CheckImport(namespace string, settings []byte) error {
 	_, err := t.planImport(t.globals.version, namespace, settings)
 	return err
@@ -79,15 +80,15 @@ func (t *Table) planImport(version uint32, namespace string, settings []byte) (*
 		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), now - d.Int()}}
 	})
 	entries := d.document()
-	if !d.Done() || !plan.isWellFormed() || len(plan.freezes) > freezeCeiling(version, MaxFreezesPerNamespace) {
+	if !d.Done() || !plan.isWellFormed() || len(plan.freezes) > freezeCeiling(version, lockcmd.MaxFreezesPerNamespace) {
 		return nil, errMalformedExport
 	}
-	if n, limit := t.freezeCount-len(t.freezes[namespace])+len(plan.freezes), freezeCeiling(version, MaxFreezes); n > limit {
+	if n, limit := t.freezeCount-len(t.freezes[namespace])+len(plan.freezes), freezeCeiling(version, lockcmd.MaxFreezes); n > limit {
 		return nil, fmt.Errorf("the cluster would have %d freezes; at most %d", n, limit)
 	}
 	// The entries of a namespace that is Away were written for its arrival. Any others are an outdated copy.
 	document := t.admission.Policy.Document()
-	if t.Placement(namespace).State != Away {
+	if t.Placement(namespace).State != lockcmd.Away {
 		document = document.Without(namespace)
 	}
 	var err error

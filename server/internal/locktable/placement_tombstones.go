@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Export and import of the tombstones of a namespace (HF-30.14).
@@ -28,7 +29,7 @@ const (
 	exportOverhead = 16
 
 	// maxExportedDuration exceeds every lock delay and minimum hold, and rules out an overflow.
-	maxExportedDuration Millis = 366 * 24 * 3600 * 1000
+	maxExportedDuration lockcmd.Millis = 366 * 24 * 3600 * 1000
 )
 
 // exportSize bounds both the encoded size of a tombstone and the work of importing it.
@@ -41,10 +42,10 @@ func (ts *tombstone) exportSize() int {
 }
 
 // tombstonesToExport yields the tombstones of a namespace that still block something, in ID order.
-func (t *Table) tombstonesToExport(namespace string, after GrantID) iter.Seq[*tombstone] {
+func (t *Table) tombstonesToExport(namespace string, after lockcmd.GrantID) iter.Seq[*tombstone] {
 	return func(yield func(*tombstone) bool) {
 		if ns := t.namespaces[namespace]; ns != nil {
-			mapOf(&ns.tombstones).Ascend(after+1, func(_ GrantID, ts *tombstone) bool {
+			mapOf(&ns.tombstones).Ascend(after+1, func(_ lockcmd.GrantID, ts *tombstone) bool {
 				return ts.deadline <= t.globals.time || len(ts.claims) == 0 || yield(ts)
 			})
 		}
@@ -104,14 +105,14 @@ func (t *Table) CheckRoom(memory int64) error {
 
 // TombstonePage is a part of the tombstones of a namespace.
 type TombstonePage struct {
-	Data    []byte  // empty if no tombstone remains
-	Last    GrantID // ID of the last tombstone
-	Longest Millis  // longest remaining time
+	Data    []byte          // empty if no tombstone remains
+	Last    lockcmd.GrantID // ID of the last tombstone
+	Longest lockcmd.Millis  // longest remaining time
 }
 
 // ExportTombstones encodes the tombstones with IDs above after, until they reach pageBytes, which must not
 // exceed ExportPageBytes. Successive pages are certain to have all tombstones only if the namespace is Sealed.
-func (t *Table) ExportTombstones(namespace string, after GrantID, pageBytes int) (page TombstonePage) {
+func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBytes int) (page TombstonePage) {
 	var tombstones []*tombstone
 	for ts := range t.tombstonesToExport(namespace, after) {
 		tombstones, page.Last, page.Longest = append(tombstones, ts), ts.grant, max(page.Longest, ts.deadline-t.globals.time)
@@ -133,7 +134,7 @@ func (t *Table) ExportTombstones(namespace string, after GrantID, pageBytes int)
 		e.Bool(ts.imposed)
 		// Ancestors repeat most of a name. Omitting the shared prefix keeps the largest tombstone below 64 KiB.
 		previous := ""
-		encodeList(e, ts.claims, func(e *encoder, c Claim) {
+		encodeList(e, ts.claims, func(e *encoder, c lockcmd.Claim) {
 			shared := 0
 			for shared < min(len(previous), len(c.Name)) && previous[shared] == c.Name[shared] {
 				shared++
@@ -156,14 +157,14 @@ func decodeTombstones(namespace string, page []byte) ([]*tombstone, error) {
 		ts, previous := &tombstone{namespace: namespace, principal: d.Text(), deadline: d.Int(), minHold: d.Bool(), imposed: d.Bool()}, ""
 		// The claims need not include their ancestors: the tombstone of a waiting conversion has only the
 		// claims that would change (HF-23.2).
-		ts.claims = decodeList(d, func(d *decoder) Claim {
+		ts.claims = decodeList(d, func(d *decoder) lockcmd.Claim {
 			shared := d.Uint()
 			d.FailIf(shared > uint64(len(previous)) || size > maxDecodedPageBytes)
 			if d.Failed() {
-				return Claim{}
+				return lockcmd.Claim{}
 			}
 			c := d.claim(previous[:shared] + d.Text())
-			d.FailIf(c.Mode == None || c.Take > c.Permits || c.Name <= previous || lockname.Validate(c.Name) != nil)
+			d.FailIf(c.Mode == lockcmd.None || c.Take > c.Permits || c.Name <= previous || lockname.Validate(c.Name) != nil)
 			previous, size = c.Name, size+exportOverhead+len(c.Name)
 			return c
 		})
@@ -179,21 +180,21 @@ func decodeTombstones(namespace string, page []byte) ([]*tombstone, error) {
 // importGeneration returns the generation for which a namespace is importing tombstones, or 0. Commands for earlier
 // generations have no effect, because they would serve it with only some of the pages, or discard those.
 func (t *Table) importGeneration(namespace string) uint64 {
-	if p := t.admission.placements[namespace]; p != nil {
+	if p := t.placements[namespace]; p != nil {
 		return p.importGeneration
 	}
 	return 0
 }
 
-// ImportedPages returns the Index that the next ImportTombstones for a generation must have.
+// ImportedPages returns the Index that the next lockcmd.ImportTombstones for a generation must have.
 func (t *Table) ImportedPages(namespace string, generation uint64) uint32 {
-	if p := t.admission.placements[namespace]; p != nil && p.importGeneration == generation {
+	if p := t.placements[namespace]; p != nil && p.importGeneration == generation {
 		return p.importedPages
 	}
 	return 0
 }
 
-func (t *Table) importTombstones(c *ImportTombstones) {
+func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
@@ -234,11 +235,11 @@ func (t *Table) addImportedTombstone(ts *tombstone) {
 	ns := t.ensureNamespace(ts.namespace)
 	for i, c := range ts.claims {
 		// A semaphore has one size. If a local tombstone has fixed another, block the whole name.
-		if l := ns.find(c.Name); c.takesPermits() && l != nil && l.semaphore != nil && l.semaphore.permits != c.Permits {
-			ts.claims[i] = Claim{Name: c.Name, Mode: X}
+		if l := ns.find(c.Name); c.TakesPermits() && l != nil && l.semaphore != nil && l.semaphore.permits != c.Permits {
+			ts.claims[i] = lockcmd.Claim{Name: c.Name, Mode: lockcmd.X}
 		}
 	}
-	ts.grant = GrantID(t.nextToken())
+	ts.grant = lockcmd.GrantID(t.nextToken())
 	t.attachTombstone(ts)
 	t.store.add(ts)
 }

@@ -1,17 +1,21 @@
 package locktable
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // queueEntry is a request's entry in the wait queue of one lock. A queue is always sorted by
 // request.label, so all queues agree with the namespace's wait order (HF-4.4).
 type queueEntry struct {
 	request    *request
 	lock       *lock
-	wanted     Mode
-	mode       Mode   // wanted, or None while the request is suspended
-	satisfied  bool   // covered by the owner's own holds; see grant_rule.go
-	wantedTake uint32 // permits; they are needed even if the mode is satisfied
-	take       uint32 // wantedTake, or 0 while the request is suspended
+	wanted     lockcmd.Mode
+	mode       lockcmd.Mode // wanted, or None while the request is suspended
+	satisfied  bool         // covered by the owner's own holds; see grant_rule.go
+	wantedTake uint32       // permits; they are needed even if the mode is satisfied
+	take       uint32       // wantedTake, or 0 while the request is suspended
 	prev, next *queueEntry
 
 	prevInMode, nextInMode *queueEntry // the sublist of entries with the same mode
@@ -66,7 +70,7 @@ func (qe *queueEntry) linkMode() {
 	l := qe.lock
 	qe.mode, qe.take = qe.wanted, qe.wantedTake
 	if qe.request.isSuspended() {
-		qe.mode, qe.take = None, 0
+		qe.mode, qe.take = lockcmd.None, 0
 	}
 	qe.prevInMode, qe.nextInMode = qe.findNeighborsInMode(qe.mode)
 	qe.relinkMode(qe, qe)
@@ -138,7 +142,7 @@ func (qe *queueEntry) relinkMode(behind, ahead *queueEntry) {
 }
 
 // neighborsInMode returns the last entry in mode m at or before qe, and the first one after qe.
-func (qe *queueEntry) neighborsInMode(m Mode) (ahead, behind *queueEntry) {
+func (qe *queueEntry) neighborsInMode(m lockcmd.Mode) (ahead, behind *queueEntry) {
 	if m == qe.mode {
 		return qe, qe.nextInMode
 	}
@@ -148,7 +152,7 @@ func (qe *queueEntry) neighborsInMode(m Mode) (ahead, behind *queueEntry) {
 // findNeighborsInMode is neighborsInMode for an entry that is not in the list of mode m. It scans
 // outward from qe, which is quick for a common mode, and inward from the ends of that list, which
 // is quick for a rare one.
-func (qe *queueEntry) findNeighborsInMode(m Mode) (ahead, behind *queueEntry) {
+func (qe *queueEntry) findNeighborsInMode(m lockcmd.Mode) (ahead, behind *queueEntry) {
 	front, back := qe.lock.firstOf[m], qe.lock.lastOf[m]
 	if qe.next == nil || back == nil {
 		return back, nil
@@ -200,9 +204,9 @@ func (qe *queueEntry) isAheadOf(other *queueEntry) bool {
 
 // firstConflicting returns the earliest of the per-mode heads whose mode conflicts with mode, or
 // nil.
-func (l *contention) firstConflicting(mode Mode, heads *[modeCount]*queueEntry) (first *queueEntry) {
+func (l *contention) firstConflicting(mode lockcmd.Mode, heads *[lockcmd.ModeCount]*queueEntry) (first *queueEntry) {
 	for m, qe := range heads {
-		if qe != nil && l.waiting[m] > 0 && !compatible[mode][m] && (first == nil || qe.isAheadOf(first)) {
+		if qe != nil && l.waiting[m] > 0 && !mode.Compatible(lockcmd.Mode(m)) && (first == nil || qe.isAheadOf(first)) {
 			first = qe
 		}
 	}
@@ -233,8 +237,8 @@ func (qe *queueEntry) conflictsAhead() iter.Seq[*queueEntry] {
 // it yields only those ahead of that request.
 func (qe *queueEntry) conflictsBehind(until *request) iter.Seq[*queueEntry] {
 	return func(yield func(*queueEntry) bool) {
-		for m := range modeCount {
-			if compatible[qe.mode][m] {
+		for m := range lockcmd.ModeCount {
+			if qe.mode.Compatible(m) {
 				continue
 			}
 			for _, other := qe.neighborsInMode(m); other != nil && (until == nil || other.request.label < until.label); other = other.nextInMode {
@@ -251,5 +255,5 @@ func (qe *queueEntry) conflictsBehind(until *request) iter.Seq[*queueEntry] {
 // b).
 func (qe *queueEntry) conflicts(other *queueEntry) bool {
 	return qe.request.owner != other.request.owner && !qe.satisfied && !other.satisfied &&
-		!compatible[qe.mode][other.mode]
+		!qe.mode.Compatible(other.mode)
 }

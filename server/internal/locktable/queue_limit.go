@@ -1,6 +1,6 @@
 package locktable
 
-import "strings"
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 
 // The size of a wait queue (HF-12.2).
 //
@@ -16,21 +16,7 @@ import "strings"
 // waiterBaseSize is the part of a waiter's size that does not depend on its claims.
 const waiterBaseSize = 4
 
-// MaxRequestSize limits the RequestSize of an acquire. The caller of Apply must enforce it.
-const MaxRequestSize = 1 << 14
-
-// RequestSize returns the number of name segments in the claims, times one more than the number of parents.
-// It bounds the work of testing whether a request can be granted.
-func RequestSize(claims []Claim, parents int) int { return segments(claims) * (1 + parents) }
-
-func segments(claims []Claim) (n int) {
-	for _, c := range claims {
-		n += 1 + strings.Count(c.Name, "/")
-	}
-	return n
-}
-
-func (r *request) size() int { return waiterBaseSize + RequestSize(r.named, len(r.parents)) }
+func (r *request) size() int { return waiterBaseSize + lockcmd.RequestSize(r.named, len(r.parents)) }
 
 // sharedCount is an amount that the principals of a namespace use together.
 type sharedCount struct {
@@ -58,7 +44,7 @@ func (c *sharedCount) available(principal string, limit int) int {
 // share of the namespace's wait queue.
 func (t *Table) checkQueueSize(r *request) bool {
 	if limit := t.tuning.QueueSize; limit > 0 && !t.isV0() && r.size() > r.ns.queueSize.available(r.session.principal, limit) {
-		t.reject(QueueTooLarge)
+		t.reject(lockcmd.QueueTooLarge)
 		return false
 	}
 	return true

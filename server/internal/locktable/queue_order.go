@@ -2,6 +2,8 @@ package locktable
 
 import (
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // The wait order (HF-4.4) is one list of all waiters in a namespace. Each lock's queue is the
@@ -40,7 +42,7 @@ func (r *request) rank() int64 {
 
 // outranks reports whether r stays ahead of other. Equal ranks are ordered by arrival.
 func (r *request) outranks(other *request) bool {
-	return r.rank() > other.rank() || r.rank() == other.rank() && !other.arrival.before(r.arrival)
+	return r.rank() > other.rank() || r.rank() == other.rank() && !other.arrival.Before(r.arrival)
 }
 
 // enqueue inserts a request after the last waiter that outranks it, and then adjusts for nested
@@ -149,7 +151,7 @@ func (t *Table) dequeue(r *request) {
 
 // updatePredecessor records r's position in the replicated state.
 func (t *Table) updatePredecessor(r *request) {
-	var ahead Index
+	var ahead lockcmd.Index
 	if r.order.Prev != nil {
 		ahead = r.order.Prev.arrival
 	}
@@ -212,7 +214,7 @@ func (t *Table) countOvertakesOnLocks(r *request, until *request) {
 		var overtaken *request
 		for other := range qe.conflictsBehind(until) {
 			w := other.request
-			if w.arrival.before(r.arrival) && (overtaken == nil || w.arrival.before(overtaken.arrival)) {
+			if w.arrival.Before(r.arrival) && (overtaken == nil || w.arrival.Before(overtaken.arrival)) {
 				overtaken = w
 			}
 		}
@@ -225,7 +227,7 @@ func (t *Table) countOvertakesOnLocks(r *request, until *request) {
 	}
 }
 
-func (t *Table) addOvertaker(w *request, by Index) {
+func (t *Table) addOvertaker(w *request, by lockcmd.Index) {
 	t.meter.add(entitySteps + len(w.overtakers)/4)
 	for _, i := range w.overtakers {
 		if i == by {

@@ -3,18 +3,20 @@ package locktable
 import (
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // With more than eight entries, entryAt uses binary search.
 func TestEntryLookupInLargeRequest(t *testing.T) {
 	f := newFixture(2)
-	f.mustApply(t, f.acquireX(1, "", "0"), Granted)
-	f.mustApply(t, f.acquireX(1, "", "10a"), Granted)
+	f.mustApply(t, f.acquireX(1, "", "0"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(1, "", "10a"), lockcmd.Granted)
 	all := f.acquireX(2, "", "0")
 	for i := range 40 {
-		all.Claims = append(all.Claims, Claim{Name: fmt.Sprint(i+1, "/a"), Mode: X})
+		all.Claims = append(all.Claims, lockcmd.Claim{Name: fmt.Sprint(i+1, "/a"), Mode: lockcmd.X})
 	}
-	f.mustApply(t, all, Queued)
+	f.mustApply(t, all, lockcmd.Queued)
 	ns := f.session(2).ns
 	r := ns.order.First
 	for i := range r.entries {
@@ -30,14 +32,14 @@ func TestEntryLookupInLargeRequest(t *testing.T) {
 // HF-8.6: if the previous entry has the wanted mode, the lookup takes one step.
 func TestFindNeighborsStopsAtAdjacentEntry(t *testing.T) {
 	f := newFixture(1)
-	f.mustApply(t, f.acquireX(1, "holder", "a"), Granted)
-	for i, mode := range []Mode{S, S, S, X, X, X, S, S, S} {
-		f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), Queued)
+	f.mustApply(t, f.acquireX(1, "holder", "a"), lockcmd.Granted)
+	for i, mode := range []lockcmd.Mode{lockcmd.S, lockcmd.S, lockcmd.S, lockcmd.X, lockcmd.X, lockcmd.X, lockcmd.S, lockcmd.S, lockcmd.S} {
+		f.mustApply(t, f.acquireIn(mode, 1, fmt.Sprint(i), "a"), lockcmd.Queued)
 	}
 	l := f.session(1).ns.find("a")
-	qe := l.firstOf[X]
-	qe.next.next, l.firstOf[S].nextInMode, l.lastOf[S].prevInMode = nil, nil, nil // a second step would panic
-	if ahead, behind := qe.findNeighborsInMode(S); ahead != qe.prev || behind != qe.prev.nextInMode {
+	qe := l.firstOf[lockcmd.X]
+	qe.next.next, l.firstOf[lockcmd.S].nextInMode, l.lastOf[lockcmd.S].prevInMode = nil, nil, nil // a second step would panic
+	if ahead, behind := qe.findNeighborsInMode(lockcmd.S); ahead != qe.prev || behind != qe.prev.nextInMode {
 		t.Errorf("wrong neighbors: %v and %v", ahead, behind)
 	}
 }

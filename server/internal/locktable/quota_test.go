@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -22,56 +23,60 @@ func liveHeapGrowth(f func()) int64 {
 func TestByteQuotaBoundsMemory(t *testing.T) {
 	const quota = 8 << 20
 	large, deep := strings.Repeat("m", 4096), strings.Repeat("/x", 31)
-	acquire := func(i int, name string, mode Mode, options GrantOptions) *Acquire {
-		return &Acquire{
-			Caller: Caller{Session: SessionID(i%100 + 1), Request: uint64(i)}, Owner: fmt.Sprint(i),
-			Claims: []Claim{{Name: name, Mode: mode}}, WaitLimit: day, GrantOptions: options,
+	acquire := func(i int, name string, mode lockcmd.Mode, options lockcmd.GrantOptions) *lockcmd.Acquire {
+		return &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: lockcmd.SessionID(i%100 + 1), Request: uint64(i)}, Owner: fmt.Sprint(i),
+			Claims: []lockcmd.Claim{{Name: name, Mode: mode}}, WaitLimit: day, GrantOptions: options,
 		}
 	}
-	for name, step := range map[string]func(i int) []Command{
-		"ended sessions": func(i int) []Command {
-			return []Command{&OpenSession{Namespace: DefaultNamespace, TTL: 1, Metadata: large, Nonce: fmt.Sprint(i)}}
+	for name, step := range map[string]func(i int) []lockcmd.Command{
+		"ended sessions": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 1, Metadata: large, Nonce: fmt.Sprint(i)}}
 		},
-		"namespaces": func(i int) []Command {
-			return []Command{&Acquire{Namespace: fmt.Sprint("n", i), TTL: 1, Nonce: "n", Claims: []Claim{{Name: "a", Mode: X}}}}
+		"namespaces": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{&lockcmd.Acquire{Namespace: fmt.Sprint("n", i), TTL: 1, Nonce: "n", Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}}}
 		},
-		"shared ancestors": func(i int) []Command { return []Command{acquire(i, fmt.Sprint(i/2, deep), S, GrantOptions{})} },
-		"waiters":          func(i int) []Command { return []Command{acquire(i, fmt.Sprint(i/2, deep), X, GrantOptions{})} },
-		"semaphores": func(i int) []Command {
-			c := acquire(i, fmt.Sprint(i), IX, GrantOptions{})
+		"shared ancestors": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{acquire(i, fmt.Sprint(i/2, deep), lockcmd.S, lockcmd.GrantOptions{})}
+		},
+		"waiters": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{acquire(i, fmt.Sprint(i/2, deep), lockcmd.X, lockcmd.GrantOptions{})}
+		},
+		"semaphores": func(i int) []lockcmd.Command {
+			c := acquire(i, fmt.Sprint(i), lockcmd.IX, lockcmd.GrantOptions{})
 			for j := range 63 {
 				c.Claims = append(c.Claims, permitsOf(fmt.Sprint(i, "-", j), 1, 2))
 			}
-			return []Command{c}
+			return []lockcmd.Command{c}
 		},
-		"tombstones": func(i int) []Command {
-			return []Command{acquire(i, fmt.Sprint(i, deep), X, GrantOptions{MaxHold: 1, LockDelay: 60_000})}
+		"tombstones": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{acquire(i, fmt.Sprint(i, deep), lockcmd.X, lockcmd.GrantOptions{MaxHold: 1, LockDelay: 60_000})}
 		},
-		"cancelled nonces": func(i int) []Command {
-			return []Command{&Cancel{Namespace: fmt.Sprint("n", i), Nonce: fmt.Sprint(i)}}
+		"cancelled nonces": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{&lockcmd.Cancel{Namespace: fmt.Sprint("n", i), Nonce: fmt.Sprint(i)}}
 		},
-		"namespaces of tombstones": func(i int) []Command {
-			return []Command{&Acquire{
-				Namespace: fmt.Sprint("n", i), TTL: 1, Claims: []Claim{{Name: "a", Mode: X}}, GrantOptions: GrantOptions{MinHold: day},
+		"namespaces of tombstones": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{&lockcmd.Acquire{
+				Namespace: fmt.Sprint("n", i), TTL: 1, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}, GrantOptions: lockcmd.GrantOptions{MinHold: day},
 			}}
 		},
-		"listeners": func(i int) []Command {
-			return []Command{acquire(i, fmt.Sprint(i/2, deep), S, GrantOptions{NotifyContention: true})}
+		"listeners": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{acquire(i, fmt.Sprint(i/2, deep), lockcmd.S, lockcmd.GrantOptions{NotifyContention: true})}
 		},
-		"declarations": func(i int) []Command {
-			c := acquire(i, fmt.Sprint(i), X, GrantOptions{Declaration: &Declaration{ID: "job"}})
+		"declarations": func(i int) []lockcmd.Command {
+			c := acquire(i, fmt.Sprint(i), lockcmd.X, lockcmd.GrantOptions{Declaration: &lockcmd.Declaration{ID: "job"}})
 			c.Session, c.Request, c.Namespace, c.TTL = 0, 0, fmt.Sprint("n", i), day
-			c.Declaration.Claims = []Claim{c.Claims[0], {Name: "a" + deep, Mode: X}, {Name: "b" + deep[2:], Mode: X}}
-			return []Command{c}
+			c.Declaration.Claims = []lockcmd.Claim{c.Claims[0], {Name: "a" + deep, Mode: lockcmd.X}, {Name: "b" + deep[2:], Mode: lockcmd.X}}
+			return []lockcmd.Command{c}
 		},
-		"ended grants": func(i int) []Command {
-			return []Command{acquire(i, "a", X, GrantOptions{Metadata: large}), &RevokeGrant{Grant: GrantID(i), Reason: large}}
+		"ended grants": func(i int) []lockcmd.Command {
+			return []lockcmd.Command{acquire(i, "a", lockcmd.X, lockcmd.GrantOptions{Metadata: large}), &lockcmd.RevokeGrant{Grant: lockcmd.GrantID(i), Reason: large}}
 		},
 	} {
 		f := newFixture(100)
-		f.mustApply(t, &SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{{Principal: "*", MaxBytes: quota}}}}, Done)
+		f.mustApply(t, &lockcmd.SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{{Principal: "*", MaxBytes: quota}}}}, lockcmd.Done)
 		growth := liveHeapGrowth(func() {
-			for i := 1; f.apply(step(i)).Results[0].Quota.Resource != ResourceBytes; i++ {
+			for i := 1; f.apply(step(i)).Results[0].Quota.Resource != lockcmd.ResourceBytes; i++ {
 				if i > quota/512 {
 					t.Fatalf("%s: the quota was never reached", name)
 				}
@@ -92,22 +97,22 @@ func TestByteQuotaBoundsMemory(t *testing.T) {
 func TestUnacknowledgedResultsCannotGrowFullTable(t *testing.T) {
 	const sessions, rounds = 5000, 40
 	f := newFixture(sessions)
-	held := f.mustApply(t, f.acquireX(1, "", "held"), Granted).Grant.ID
-	f.mustApply(t, &SetMemoryFull{Full: true}, Done)
+	held := f.mustApply(t, f.acquireX(1, "", "held"), lockcmd.Granted).Grant.ID
+	f.mustApply(t, &lockcmd.SetMemoryFull{Full: true}, lockcmd.Done)
 	for range rounds {
-		renew := &Renew{Caller: f.caller(1, 0), Grant: held}
-		f.mustApply(t, renew, Done)
-		var flood []Command
-		for s := SessionID(2); s <= sessions; s++ {
-			flood = append(flood, &Cancel{Caller: f.caller(s, rounds)})
+		renew := &lockcmd.Renew{Caller: f.caller(1, 0), Grant: held}
+		f.mustApply(t, renew, lockcmd.Done)
+		var flood []lockcmd.Command
+		for s := lockcmd.SessionID(2); s <= sessions; s++ {
+			flood = append(flood, &lockcmd.Cancel{Caller: f.caller(s, rounds)})
 		}
 		f.apply(flood)
-		if f.mustApply(t, renew, Done).First == 0 {
+		if f.mustApply(t, renew, lockcmd.Done).First == 0 {
 			t.Fatal("the retry was executed again")
 		}
 	}
-	if got := f.store.dedup.Len(); got != DefaultTuning.ReservedResults {
-		t.Errorf("the table retains %d results, want %d", got, DefaultTuning.ReservedResults)
+	if got := f.store.dedup.Len(); got != lockcmd.DefaultTuning.ReservedResults {
+		t.Errorf("the table retains %d results, want %d", got, lockcmd.DefaultTuning.ReservedResults)
 	}
 	if f.restored(t).Hash() != f.Hash() {
 		t.Error("restored table diverged")

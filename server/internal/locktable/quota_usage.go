@@ -3,47 +3,39 @@ package locktable
 import (
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-// Usage is the state that counts toward the quotas of a namespace or principal (HF-16.1, HF-16.2).
-type Usage struct {
-	Sessions int64 // live sessions
-	Grants   int64 // includes ending grants, queued acquires and the tombstones of minimum holds
-	Waiters  int64 // queued acquires and upgrades
-	Results  int64 // deduplication entries
-	Bytes    int64
-}
-
 // Usage returns the usage of a namespace or principal.
-func (t *Table) Usage(scope QuotaScope, name string) Usage {
+func (t *Table) Usage(scope lockcmd.QuotaScope, name string) lockcmd.Usage {
 	if a := t.accounts[scope][name]; a != nil {
 		return a.Usage
 	}
-	return Usage{}
+	return lockcmd.Usage{}
 }
 
 // account tracks the usage of one namespace or principal, whether or not it has a quota. It is
 // derived state, and exists as long as Bytes is positive.
 type account struct {
-	Usage
+	lockcmd.Usage
 	limited bool // quota is not zero
-	scope   QuotaScope
+	scope   lockcmd.QuotaScope
 	name    string
 	quota   policy.Quota
-	total   *MemoryUsage         // the table's
+	total   *lockcmd.MemoryUsage // the table's
 	pool    *sortedSet[poolItem] // see dedup_pool.go; allocated on first use
 }
 
-// tenant is the pair of accounts that an entity is charged to, indexed by QuotaScope.
-type tenant [scopeCount]*account
+// tenant is the pair of accounts that an entity is charged to, indexed by lockcmd.QuotaScope.
+type tenant [lockcmd.ScopeCount]*account
 
 // ensureTenant creates the accounts if necessary. The caller must charge them or call removeIfUnused.
 func (t *Table) ensureTenant(namespace, principal string) tenant {
-	return tenant{t.ensureAccount(NamespaceScope, namespace), t.ensureAccount(PrincipalScope, principal)}
+	return tenant{t.ensureAccount(lockcmd.NamespaceScope, namespace), t.ensureAccount(lockcmd.PrincipalScope, principal)}
 }
 
-func (t *Table) ensureAccount(scope QuotaScope, name string) *account {
+func (t *Table) ensureAccount(scope lockcmd.QuotaScope, name string) *account {
 	a := t.accounts[scope][name]
 	if a == nil {
 		a = &account{scope: scope, name: strings.Clone(name), total: &t.memory}
@@ -62,17 +54,17 @@ func (t *Table) removeIfUnused(tn tenant) {
 }
 
 // charge adds to the usage of both accounts. Negative values refund an earlier charge.
-func (tn *tenant) charge(delta Usage) {
-	tn[NamespaceScope].add(delta)
-	tn[PrincipalScope].add(delta)
-	tn[PrincipalScope].total.Bytes += delta.Bytes
+func (tn *tenant) charge(delta lockcmd.Usage) {
+	tn[lockcmd.NamespaceScope].Add(delta)
+	tn[lockcmd.PrincipalScope].Add(delta)
+	tn[lockcmd.PrincipalScope].total.Bytes += delta.Bytes
 }
 
 // chargeBytes is a cheaper form of charge.
 func (tn *tenant) chargeBytes(delta int64) {
-	tn[NamespaceScope].Bytes += delta
-	tn[PrincipalScope].Bytes += delta
-	tn[PrincipalScope].total.Bytes += delta
+	tn[lockcmd.NamespaceScope].Bytes += delta
+	tn[lockcmd.PrincipalScope].Bytes += delta
+	tn[lockcmd.PrincipalScope].total.Bytes += delta
 }
 
 // chargeByName is chargeBytes for an entity that may be the tenant's only one.
@@ -80,14 +72,6 @@ func (t *Table) chargeByName(namespace, principal string, delta int64) {
 	tn := t.ensureTenant(namespace, principal)
 	tn.chargeBytes(delta)
 	t.removeIfUnused(tn)
-}
-
-func (u *Usage) add(delta Usage) {
-	u.Sessions += delta.Sessions
-	u.Grants += delta.Grants
-	u.Waiters += delta.Waiters
-	u.Results += delta.Results
-	u.Bytes += delta.Bytes
 }
 
 // Sizes in bytes, not counting strings (HF-16.2). They approximate the memory that is used, but are
@@ -126,46 +110,46 @@ func grantBytes(owner, metadata string, parents int) int64 {
 
 // bytes excludes the holds, because an ended grant is retained without them.
 func (g *grant) bytes() int64 {
-	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail)+g.Declaration.charge(g.table())) + g.notice.bytes() + g.reserved
+	return grantBytes(g.owner.key, g.Metadata, len(g.parents)) + int64(len(g.detail)+declarationBytes(g.Declaration, g.table())) + noticeBytes(g.notice) + g.reserved
 }
 
-// charge is counted for each grant and request that carries the declaration, because any of them may be the
+// declarationBytes is counted for each grant and request that carries the declaration, because any of them may be the
 // last member of its job. d may be nil.
-func (d *Declaration) charge(t *Table) int {
+func declarationBytes(d *lockcmd.Declaration, t *Table) int {
 	if d == nil || t.isV0() {
-		return d.bytes()
+		return d.Size()
 	}
 	names := 0
 	for _, c := range d.Claims {
 		names += 1 + strings.Count(c.Name, "/")
 	}
-	return d.bytes() + declaredNameSize*min(names, MaxDeclaredNames)
+	return d.Size() + declaredNameSize*min(names, lockcmd.MaxDeclaredNames)
 }
 
 func holdBytes(name string) int64 { return int64(holdSize + len(name)) }
 
-func claimBytes(expanded []Claim) (n int64) {
+func claimBytes(expanded []lockcmd.Claim) (n int64) {
 	for _, c := range expanded {
 		n += holdBytes(c.Name)
-		if c.takesPermits() {
+		if c.TakesPermits() {
 			n += semaphoreSize
 		}
 	}
 	return n
 }
 
-// usage returns what the acquire needs for a new grant.
-func (c *Acquire) usage(t *Table, expanded []Claim) Usage {
-	n := grantBytes(c.Owner, c.Metadata, c.Listed()) + int64(c.Declaration.charge(t)) + claimBytes(expanded)
-	if c.mayLeaveTombstone() && !t.isV0() {
+// acquireUsage returns what the acquire needs for a new grant.
+func acquireUsage(c *lockcmd.Acquire, t *Table, expanded []lockcmd.Claim) lockcmd.Usage {
+	n := grantBytes(c.Owner, c.Metadata, c.Listed()) + int64(declarationBytes(c.Declaration, t)) + claimBytes(expanded)
+	if c.MayLeaveTombstone() && !t.isV0() {
 		n += delayedClaimSize * int64(len(expanded))
 	}
-	return Usage{Grants: 1, Bytes: n}
+	return lockcmd.Usage{Grants: 1, Bytes: n}
 }
 
 // bytes is valid while the request is queued.
 func (r *request) bytes() int64 {
-	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents) + r.Declaration.charge(r.ns.t)
+	n := waiterSize + len(r.ownerKey) + len(r.Metadata) + parentSize*len(r.parents) + declarationBytes(r.Declaration, r.ns.t)
 	for _, group := range r.groups {
 		n += len(group)
 	}
@@ -175,11 +159,11 @@ func (r *request) bytes() int64 {
 			n += semaphoreSize
 		}
 	}
-	return int64(n) + r.inherited.notice.bytes()
+	return int64(n) + noticeBytes(r.inherited.notice)
 }
 
 func (entry *dedupEntry) bytes() int64 {
-	return int64(resultSize+len(entry.detail())) + entry.cause().bytes()
+	return int64(resultSize+len(entry.detail())) + causeBytes(entry.cause())
 }
 
 func (ts *tombstone) bytes() int64 {

@@ -1,6 +1,10 @@
 package locktable
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // Recovery (HF-23).
 //
@@ -15,9 +19,9 @@ import "slices"
 //	waiter for c, session TTL 5 m, max hold 2 m     c is blocked for 2 m
 
 // recoverCluster starts a new epoch and ends all sessions (HF-23.1).
-func (t *Table) recoverCluster(c *Recover) {
-	if c.Epoch < t.MinNextEpoch() || c.Epoch > MaxEpoch {
-		t.reject(InvalidEpoch)
+func (t *Table) recoverCluster(c *lockcmd.Recover) {
+	if c.Epoch < t.MinNextEpoch() || c.Epoch > lockcmd.MaxEpoch {
+		t.reject(lockcmd.InvalidEpoch)
 		return
 	}
 	t.succeed()
@@ -30,12 +34,12 @@ func (t *Table) recoverCluster(c *Recover) {
 	for _, s := range t.sessionsByID() {
 		if s.alive() {
 			t.blockNamesOf(s)
-			t.endSession(s, Restored, "")
+			t.endSession(s, lockcmd.Restored, "")
 			t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id})
 		}
 	}
 	t.globals.epoch, t.globals.sessionKey = c.Epoch, c.SessionKey
-	t.globals.graceCause, t.globals.term = NoGrace, termState{} // its ranges belong to the old key
+	t.globals.graceCause, t.globals.term = lockcmd.NoGrace, termState{} // its ranges belong to the old key
 	t.globals.tokenCounter = max(t.globals.tokenCounter, uint64(t.FirstTokenOf(c.Epoch)-1))
 	t.globals.tokenCounter += uint64(c.TokenOffset)
 	t.globals.sharding.Reconciled = false // its namespaces may have moved since (HF-30.9)
@@ -47,7 +51,7 @@ func (t *Table) recoverCluster(c *Recover) {
 func (t *Table) blockNamesOf(s *session) {
 	ttl := t.trustedFor(s)
 	for g := range s.eachGrant() {
-		if delay := g.recoveryDelay(ttl); !g.isEnding() && delay > t.GraceRemaining() {
+		if delay := recoveryDelay(&g.grantExtras.GrantOptions, ttl); !g.isEnding() && delay > t.GraceRemaining() {
 			t.store.touch(g.header())
 			g.mutableExtras().LockDelay = delay
 		}
@@ -60,8 +64,8 @@ func (t *Table) blockNamesOf(s *session) {
 }
 
 // blockAwaitedNames leaves a tombstone for the grant that a waiter may have received.
-func (t *Table) blockAwaitedNames(r *request, ttl Millis) {
-	delay := max(r.recoveryDelay(ttl), r.MinHold)
+func (t *Table) blockAwaitedNames(r *request, ttl lockcmd.Millis) {
+	delay := max(recoveryDelay(&r.GrantOptions, ttl), r.MinHold)
 	if r.grant != nil {
 		delay = r.grant.LockDelay // already extended if it outlasts the grace period
 	}
@@ -70,7 +74,7 @@ func (t *Table) blockAwaitedNames(r *request, ttl Millis) {
 	}
 	claims, _ := t.claimsAndLocks(r)
 	ts := &tombstone{
-		grant: GrantID(t.nextToken()), namespace: r.session.namespace, principal: r.session.principal,
+		grant: lockcmd.GrantID(t.nextToken()), namespace: r.session.namespace, principal: r.session.principal,
 		claims: slices.Clone(claims), deadline: t.globals.time + delay, imposed: true,
 	}
 	t.attachTombstone(ts)
@@ -79,7 +83,7 @@ func (t *Table) blockAwaitedNames(r *request, ttl Millis) {
 
 // trustedFor returns how long a client that has just renewed its session trusts it. An implicit session
 // that holds a grant while it waits can have a deadline beyond its TTL (HF-4.12).
-func (t *Table) trustedFor(s *session) Millis {
+func (t *Table) trustedFor(s *session) lockcmd.Millis {
 	if s.grants.Len == 0 {
 		return s.ttl
 	}
@@ -89,7 +93,7 @@ func (t *Table) trustedFor(s *session) Millis {
 // recoveryDelay returns how long a grant with these options would exclude others if it were made now,
 // in a session with the given TTL, and never renewed. Its lease is no bound, because a lost re-entry or
 // renewal may have lengthened it.
-func (o *GrantOptions) recoveryDelay(ttl Millis) Millis {
+func recoveryDelay(o *lockcmd.GrantOptions, ttl lockcmd.Millis) lockcmd.Millis {
 	if o.MaxHold > 0 {
 		ttl = min(ttl, o.MaxHold)
 	}
@@ -97,7 +101,7 @@ func (o *GrantOptions) recoveryDelay(ttl Millis) Millis {
 }
 
 // LongestTTL returns the longest TTL of a live session.
-func (t *Table) LongestTTL() (ttl Millis) {
+func (t *Table) LongestTTL() (ttl lockcmd.Millis) {
 	for _, s := range t.sessions {
 		if s.alive() {
 			ttl = max(ttl, s.ttl)
@@ -108,7 +112,7 @@ func (t *Table) LongestTTL() (ttl Millis) {
 
 // BlockedAfterGrace counts the tombstones that outlast the grace period, and returns the time until the
 // last of them expires.
-func (t *Table) BlockedAfterGrace() (count int, longest Millis) {
+func (t *Table) BlockedAfterGrace() (count int, longest lockcmd.Millis) {
 	for _, ts := range t.tombstones {
 		if remaining := ts.deadline - t.globals.time; remaining > t.GraceRemaining() {
 			count, longest = count+1, max(longest, remaining)

@@ -1,19 +1,23 @@
 package locktable
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // acquireCovered handles an acquire that its owner's grant g already covers. It re-enters g, or
 // returns Held if re-entry is disabled (HF-5.1).
-func (t *Table) acquireCovered(s *session, c *Acquire, g *grant, digest uint64) {
+func (t *Table) acquireCovered(s *session, c *lockcmd.Acquire, g *grant, digest uint64) {
 	if c.NoReentry {
-		held := heldByOwnGrant(g, sortClaims(c.Claims))
-		t.result.Outcome, t.result.Blockers, t.result.BlockersTotal = Held, held.Blockers, held.BlockersTotal
+		held := heldByOwnGrant(g, lockcmd.SortClaims(c.Claims))
+		t.result.Outcome, t.result.Blockers, t.result.BlockersTotal = lockcmd.Held, held.Blockers, held.BlockersTotal
 	} else if c.Lease <= g.Lease || !t.rejectViolation(t.changeViolation(g, c.Lease, 0)) {
 		t.reenter(g, c.Lease)
 		t.setGranted(g)
-		t.emit(Event{
-			Kind: EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
-			Request: c.Request, Claims: cloneClaims(sortClaims(c.Claims)), Grant: t.result.Grant,
+		t.emit(lockcmd.Event{
+			Kind: lockcmd.EventGranted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+			Request: c.Request, Claims: lockcmd.CloneClaims(lockcmd.SortClaims(c.Claims)), Grant: t.result.Grant,
 			SessionMetadata: s.metadata, Metadata: g.Metadata,
 		})
 	}
@@ -22,7 +26,7 @@ func (t *Table) acquireCovered(s *session, c *Acquire, g *grant, digest uint64) 
 
 // reenter increments a grant's depth. It can extend an existing lease but never shortens it
 // (HF-5.1).
-func (t *Table) reenter(g *grant, lease Millis) {
+func (t *Table) reenter(g *grant, lease lockcmd.Millis) {
 	t.store.touch(g.header())
 	g.depth++
 	if g.renewedIn != 0 { // the new holder relies on the present deadline
@@ -36,11 +40,11 @@ func (t *Table) reenter(g *grant, lease Millis) {
 }
 
 // heldByOwnGrant returns the result of a non-reentrant acquire that g covers.
-func heldByOwnGrant(g *grant, named []Claim) Result {
-	r := Result{Outcome: Held, BlockersTotal: len(named)}
+func heldByOwnGrant(g *grant, named []lockcmd.Claim) lockcmd.Result {
+	r := lockcmd.Result{Outcome: lockcmd.Held, BlockersTotal: len(named)}
 	for _, c := range named[:min(len(named), maxBlockers)] {
-		r.Blockers = append(r.Blockers, Blocker{
-			Kind: Holder, Name: c.Name, Mode: g.modeOn(c.Name),
+		r.Blockers = append(r.Blockers, lockcmd.Blocker{
+			Kind: lockcmd.Holder, Name: c.Name, Mode: g.modeOn(c.Name),
 			Session: g.session().id, Owner: g.owner.key, Grant: g.id,
 		})
 	}
@@ -50,8 +54,8 @@ func heldByOwnGrant(g *grant, named []Claim) Result {
 // coveringGrant returns the owner's oldest live grant that covers all claims by itself, or nil
 // (HF-5.1). locks[i] is the lock of claims[i], or nil. It also returns nil if the search is interrupted,
 // so that the request gets a grant of its own.
-func (o *owner) coveringGrant(claims []Claim, locks []*lock) *grant {
-	if o.grants.Len == 0 || hasPermits(claims) {
+func (o *owner) coveringGrant(claims []lockcmd.Claim, locks []*lock) *grant {
+	if o.grants.Len == 0 || lockcmd.HasPermits(claims) {
 		return nil
 	}
 	for _, l := range locks {
@@ -77,7 +81,7 @@ func (o *owner) coveringGrant(claims []Claim, locks []*lock) *grant {
 	var found *grant
 	o.session.ns.t.trySearch(func() {
 		for g := range best.candidateGrants(o, fewest) {
-			if !g.isEnding() && g.modeOn(best.name) != None && g.covers(claims) {
+			if !g.isEnding() && g.modeOn(best.name) != lockcmd.None && g.covers(claims) {
 				found = g
 				return
 			}
@@ -112,9 +116,9 @@ func (l *lock) candidateGrants(o *owner, holds int32) iter.Seq[*grant] {
 
 // covers reports whether g holds every claim in at least the given mode. No grant covers a claim for
 // permits (HF-27.4).
-func (g *grant) covers(claims []Claim) bool {
+func (g *grant) covers(claims []lockcmd.Claim) bool {
 	for _, c := range claims {
-		if c.takesPermits() || !g.modeOn(c.Name).Covers(c.Mode) {
+		if c.TakesPermits() || !g.modeOn(c.Name).Covers(c.Mode) {
 			return false
 		}
 	}

@@ -1,11 +1,13 @@
 package locktable
 
-// heldGrant returns a live grant of the session. Otherwise it rejects the command with NotHolder
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
+// heldGrant returns a live grant of the session. Otherwise it rejects the command with lockcmd.NotHolder
 // and returns nil (HF-5.3).
-func (t *Table) heldGrant(s *session, id GrantID) *grant {
+func (t *Table) heldGrant(s *session, id lockcmd.GrantID) *grant {
 	g := t.grant(id)
 	if g == nil || g.session() != s || g.isEnding() {
-		t.reject(NotHolder)
+		t.reject(lockcmd.NotHolder)
 		if g != nil && g.session() == s {
 			t.result.Ended, t.result.Detail = g.endReason()
 		}
@@ -16,7 +18,7 @@ func (t *Table) heldGrant(s *session, id GrantID) *grant {
 
 // release decrements a grant's depth. At depth 0 it ends the grant and grants the next waiters
 // (HF-5.3).
-func (t *Table) release(c *Release) {
+func (t *Table) release(c *lockcmd.Release) {
 	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		t.replayFinalRelease(c)
@@ -36,17 +38,17 @@ func (t *Table) release(c *Release) {
 	g.depth--
 	t.result.Grant = t.grantInfo(g)
 	if g.depth == 0 {
-		t.result.Ended = Released // only for the deduplication entry
+		t.result.Ended = lockcmd.Released // only for the deduplication entry
 	}
 	t.recordResult(s, &c.Caller, digest, dedupImmediate)
-	t.result.Ended = NotEnded
+	t.result.Ended = lockcmd.NotEnded
 	if g.depth > 0 {
 		return
 	}
 	if c.WaiveMinHold && g.MinHold != 0 {
 		g.MinHold = 0
 	}
-	t.endGrantWithInfo(g, t.result.Grant, Released, "")
+	t.endGrantWithInfo(g, t.result.Grant, lockcmd.Released, "")
 	t.setResultSession(s)
 	if !s.alive() {
 		t.result.SessionDeadline = 0
@@ -55,10 +57,10 @@ func (t *Table) release(c *Release) {
 }
 
 // replayFinalRelease handles the retry of a release that ended an implicit session: it gets the first
-// result instead of SessionExpired, which would suggest that the lock had been lost (HF-4.12).
-func (t *Table) replayFinalRelease(c *Release) {
+// result instead of lockcmd.SessionExpired, which would suggest that the lock had been lost (HF-4.12).
+func (t *Table) replayFinalRelease(c *lockcmd.Release) {
 	s := t.session(c.Session)
-	if t.result.Rejection != SessionExpired || !s.implicit || c.Request == 0 {
+	if t.result.Rejection != lockcmd.SessionExpired || !s.implicit || c.Request == 0 {
 		return
 	}
 	if entry := t.findDedupEntry(s, c.Request); entry != nil && entry.digest == t.digest(c) {
@@ -67,7 +69,7 @@ func (t *Table) replayFinalRelease(c *Release) {
 }
 
 // renew extends a grant's lease (HF-2.5).
-func (t *Table) renew(c *Renew) {
+func (t *Table) renew(c *lockcmd.Renew) {
 	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
@@ -91,7 +93,7 @@ func (t *Table) renew(c *Renew) {
 }
 
 // revokeGrant ends a grant on behalf of an operator, regardless of its depth and principal.
-func (t *Table) revokeGrant(c *RevokeGrant) {
+func (t *Table) revokeGrant(c *lockcmd.RevokeGrant) {
 	g := t.grantToRevoke(c, c.Session)
 	if g == nil {
 		return
@@ -99,20 +101,20 @@ func (t *Table) revokeGrant(c *RevokeGrant) {
 	t.succeed()
 	t.result.Grant = t.grantInfo(g)
 	s := g.session()
-	t.endGrant(g, RevokedByOperator, t.reasonToStore(c, s, c.Reason))
+	t.endGrant(g, lockcmd.RevokedByOperator, t.reasonToStore(c, s, c.Reason))
 	t.setResultSession(s)
 	t.grantWaitersOrDefer(s.ns)
 }
 
 // grantToRevoke returns the live grant that an operator's command identifies. If there is none, or the
 // sender may not revoke it, it rejects the command and returns nil. A holder of 0 matches any session.
-func (t *Table) grantToRevoke(c Command, holder SessionID) *grant {
+func (t *Table) grantToRevoke(c lockcmd.Command, holder lockcmd.SessionID) *grant {
 	target := c.Subject()
 	g := t.grant(target.Grant)
 	t.result.Session = holder
 	if g == nil || !g.session().inNamespace(target.Namespace) || holder != 0 && holder != g.session().id {
 		if t.requireRevokeAll(c, target.Namespace) {
-			t.reject(NotHolder)
+			t.reject(lockcmd.NotHolder)
 		}
 		return nil
 	}
@@ -120,7 +122,7 @@ func (t *Table) grantToRevoke(c Command, holder SessionID) *grant {
 		return nil
 	}
 	if g.isEnding() {
-		t.reject(NotHolder)
+		t.reject(lockcmd.NotHolder)
 		t.setResultSession(g.session())
 		t.result.Ended, t.result.Detail = g.endReason()
 		return nil

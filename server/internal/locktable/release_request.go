@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Release requests (HF-28.9, HF-28.10).
@@ -13,18 +15,9 @@ import (
 // lock and mode, so a new waiter does not scan the other holders. Changes only mark the index keys that they
 // affect, and notifyListeners examines those keys once, at the end of the batch.
 
-// ReleaseNotice is a request that a holder release its grant. It is replaced instead of modified.
-type ReleaseNotice struct {
-	ByOperator bool // otherwise the cause is contention
-	ForMove    bool // the operator is moving the namespace, so there is no Reason (HF-30.4)
-	Reason     string
-	Deadline   Millis // cluster time at which the grant is revoked; 0 means never
-	Principal  string // who set the deadline; empty without one
-}
+var contentionNotice = &lockcmd.ReleaseNotice{}
 
-var contentionNotice = &ReleaseNotice{}
-
-func (n *ReleaseNotice) bytes() int64 {
+func noticeBytes(n *lockcmd.ReleaseNotice) int64 {
 	if n == nil {
 		return 0
 	}
@@ -32,19 +25,19 @@ func (n *ReleaseNotice) bytes() int64 {
 }
 
 // requestRelease records an operator's request. An earlier deadline stays in effect.
-func (t *Table) requestRelease(c *RequestRelease) {
+func (t *Table) requestRelease(c *lockcmd.RequestRelease) {
 	g := t.grantToRevoke(c, c.Session)
 	if g == nil {
 		return
 	}
-	if s := g.session(); t.actsOnItself(c, s) && !t.checkQuotas(&s.tenant, Usage{Bytes: grantSize + int64(len(c.Reason))}) {
+	if s := g.session(); t.actsOnItself(c, s) && !t.checkQuotas(&s.tenant, lockcmd.Usage{Bytes: grantSize + int64(len(c.Reason))}) {
 		return
 	}
-	notice := &ReleaseNotice{ByOperator: true, Reason: strings.Clone(c.Reason)}
+	notice := &lockcmd.ReleaseNotice{ByOperator: true, Reason: strings.Clone(c.Reason)}
 	if c.RevokeAfter > 0 {
 		notice.Deadline, notice.Principal = t.globals.time+c.RevokeAfter, strings.Clone(c.Principal)
 	}
-	if g.notice != nil && earlier(notice.Deadline, g.notice.Deadline) == g.notice.Deadline {
+	if g.notice != nil && lockcmd.EarlierDeadline(notice.Deadline, g.notice.Deadline) == g.notice.Deadline {
 		notice.Deadline, notice.Principal = g.notice.Deadline, g.notice.Principal
 	}
 	if t.isV0() {
@@ -58,24 +51,23 @@ func (t *Table) requestRelease(c *RequestRelease) {
 	t.setResultSession(g.session())
 }
 
-// earlier returns the earlier of two deadlines, where 0 means none.
-func earlier(a, b Millis) Millis { return min(cmp.Or(a, b), cmp.Or(b, a)) }
-
 // finalDeadline returns when the grant ends regardless of renewals, or 0. Its maximum hold time and the
 // deadline of its release request share a timer.
-func (g *grant) finalDeadline() Millis { return earlier(g.maxHoldEnd(), g.due()) }
+func (g *grant) finalDeadline() lockcmd.Millis {
+	return lockcmd.EarlierDeadline(g.maxHoldEnd(), g.due())
+}
 
-func (t *Table) setNotice(g *grant, notice *ReleaseNotice) {
+func (t *Table) setNotice(g *grant, notice *lockcmd.ReleaseNotice) {
 	t.unindexGrant(g)
 	t.store.touch(g.header())
 	s := g.session()
-	s.tenant.chargeBytes(notice.bytes() - g.notice.bytes())
+	s.tenant.chargeBytes(noticeBytes(notice) - noticeBytes(g.notice))
 	g.mutableExtras().notice = notice
 	t.indexGrant(g)
 	t.setTimers(g)
 	info := t.grantInfo(g)
-	t.emit(Event{
-		Kind: EventReleaseRequested, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+	t.emit(lockcmd.Event{
+		Kind: lockcmd.EventReleaseRequested, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
 		Claims: info.Claims, Grant: info, Detail: notice.Reason, SessionMetadata: s.metadata, Metadata: g.Metadata,
 	})
 }
@@ -83,7 +75,7 @@ func (t *Table) setNotice(g *grant, notice *ReleaseNotice) {
 // listenerKey identifies the listeners that hold a lock in one mode. The mode None stands for permits.
 type listenerKey struct {
 	lock lockRef
-	mode Mode
+	mode lockcmd.Mode
 }
 
 type listenersByID = sortedMap[*grant]
@@ -100,7 +92,7 @@ func (g *grant) isListener() bool { return g.NotifyContention && g.notice == nil
 func (g *grant) listenerKeys(yield func(listenerKey) bool) {
 	for h := range g.eachHold() {
 		l := g.table().lockOf(h)
-		if !yield(listenerKey{l.self, h.mode}) || l.claimOf(g, h.mode).takesPermits() && !yield(listenerKey{l.self, None}) {
+		if !yield(listenerKey{l.self, h.mode}) || l.claimOf(g, h.mode).TakesPermits() && !yield(listenerKey{l.self, lockcmd.None}) {
 			return
 		}
 	}
@@ -158,7 +150,7 @@ func (t *Table) noteWaiter(r *request) {
 
 func (x *listenerIndex) markChanged(l *lock) {
 	l.ns.t.meter.add(holdSteps)
-	for m := range modeCount {
+	for m := range lockcmd.ModeCount {
 		if key := (listenerKey{l.self, m}); x.grants[key] != nil {
 			x.changed[key] = true
 		}
@@ -184,7 +176,7 @@ func (t *Table) notifyListeners() {
 		la, lb := t.locks.At(a.lock), t.locks.At(b.lock)
 		return cmp.Or(strings.Compare(la.ns.name, lb.ns.name), strings.Compare(la.name, lb.name), cmp.Compare(a.mode, b.mode))
 	})
-	contended := map[GrantID]*grant{}
+	contended := map[lockcmd.GrantID]*grant{}
 	for _, key := range keys {
 		l := t.locks.At(key.lock)
 		if t.restartScan(resumeKey{itemNotify, l.ns.name, l.name, key.mode}) {
@@ -198,17 +190,17 @@ func (t *Table) notifyListeners() {
 }
 
 // resumeNotices continues notifyListeners for one key. l is nil if the lock no longer exists.
-func (t *Table) resumeNotices(l *lock, mode Mode, from GrantID) (next GrantID, done bool) {
+func (t *Table) resumeNotices(l *lock, mode lockcmd.Mode, from lockcmd.GrantID) (next lockcmd.GrantID, done bool) {
 	if l == nil {
 		return 0, true
 	}
-	contended := map[GrantID]*grant{}
+	contended := map[lockcmd.GrantID]*grant{}
 	next, done = t.findContended(l, mode, from, contended)
 	t.notify(contended)
 	return next, done
 }
 
-func (t *Table) notify(contended map[GrantID]*grant) {
+func (t *Table) notify(contended map[lockcmd.GrantID]*grant) {
 	for _, id := range slices.Sorted(maps.Keys(contended)) {
 		t.setNotice(contended[id], contentionNotice)
 	}
@@ -216,7 +208,7 @@ func (t *Table) notify(contended map[GrantID]*grant) {
 
 // findContended adds the listeners of one key that block a waiter, starting at a grant ID. If it runs out
 // of steps, it returns the ID of the next listener.
-func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[GrantID]*grant) (next GrantID, done bool) {
+func (t *Table) findContended(l *lock, mode lockcmd.Mode, from lockcmd.GrantID, contended map[lockcmd.GrantID]*grant) (next lockcmd.GrantID, done bool) {
 	listeners := t.listeners.grants[listenerKey{l.self, mode}]
 	if listeners == nil {
 		return 0, true
@@ -232,7 +224,7 @@ func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[Gr
 	}
 	done = true
 	examined := false // every call makes progress
-	mapOf(listeners).Ascend(from, func(id GrantID, g *grant) bool {
+	mapOf(listeners).Ascend(from, func(id lockcmd.GrantID, g *grant) bool {
 		if examined && !t.hasBacklogSteps() {
 			next, done = id, false
 			return false
@@ -255,9 +247,9 @@ func (t *Table) findContended(l *lock, mode Mode, from GrantID, contended map[Gr
 }
 
 // findWaiter returns a matching request that conflicts with the held mode, or nil.
-func (l *lock) findWaiter(held Mode, matches func(*request) bool) *request {
+func (l *lock) findWaiter(held lockcmd.Mode, matches func(*request) bool) *request {
 	for m, qe := range l.firstOf {
-		for ; qe != nil && !compatible[held][m]; qe = qe.nextInMode {
+		for ; qe != nil && !held.Compatible(lockcmd.Mode(m)); qe = qe.nextInMode {
 			l.ns.t.meter.visit(1)
 			if matches(qe.request) {
 				return qe.request
@@ -269,8 +261,8 @@ func (l *lock) findWaiter(held Mode, matches func(*request) bool) *request {
 
 // sampleWaiters returns the first waiter for permits if held is None. Otherwise, it returns a conflicting
 // waiter for each of up to two owners, which spares most listeners a scan of their owner's waiters.
-func (l *lock) sampleWaiters(held Mode) (sample []*request) {
-	if held == None && l.hasPermitWaiters() {
+func (l *lock) sampleWaiters(held lockcmd.Mode) (sample []*request) {
+	if held == lockcmd.None && l.hasPermitWaiters() {
 		return []*request{l.semaphore.first().request}
 	}
 	l.findWaiter(held, func(r *request) bool {
@@ -283,8 +275,8 @@ func (l *lock) sampleWaiters(held Mode) (sample []*request) {
 }
 
 // hasWaiterFor reports whether a request waits for g's hold in the given mode.
-func (l *lock) hasWaiterFor(held Mode, g *grant, sample []*request) bool {
-	waits := func(r *request) bool { return held == None || !r.ignores(g) }
+func (l *lock) hasWaiterFor(held lockcmd.Mode, g *grant, sample []*request) bool {
+	waits := func(r *request) bool { return held == lockcmd.None || !r.ignores(g) }
 	if slices.ContainsFunc(sample, waits) {
 		return true
 	}
@@ -294,7 +286,7 @@ func (l *lock) hasWaiterFor(held Mode, g *grant, sample []*request) bool {
 
 // deferredCompetitors returns up to two jobs that wait for admission and have declared a claim that competes with
 // the held mode.
-func (l *lock) deferredCompetitors(held Mode) (competitors []*job) {
+func (l *lock) deferredCompetitors(held lockcmd.Mode) (competitors []*job) {
 	ds := &l.ns.declarations
 	res := ds.resources[l.name]
 	for i := 0; res != nil && i < len(ds.deferred) && len(competitors) < 2; i++ {
@@ -304,7 +296,7 @@ func (l *lock) deferredCompetitors(held Mode) (competitors []*job) {
 		if n == nil || d.suspension == frozenDeferredV0 || slices.Contains(competitors, d.job) {
 			continue
 		}
-		if !compatible[held][n.Mode] || held == None && n.takesPermits() {
+		if !held.Compatible(n.Mode) || held == lockcmd.None && n.TakesPermits() {
 			competitors = append(competitors, d.job)
 		}
 	}
@@ -322,7 +314,7 @@ const maxReleaseRequestHolds = 256
 
 // ReleaseRequests returns a page of a session's live grants that have a release request and an ID greater
 // than after, in ID order. The page is empty if there are no more.
-func (t *Table) ReleaseRequests(id SessionID, after GrantID) (grants []GrantInfo) {
+func (t *Table) ReleaseRequests(id lockcmd.SessionID, after lockcmd.GrantID) (grants []lockcmd.GrantInfo) {
 	s := t.sessions[id]
 	if s == nil {
 		return nil
@@ -345,7 +337,7 @@ func (t *Table) ReleaseRequests(id SessionID, after GrantID) (grants []GrantInfo
 	return grants
 }
 
-func (e *encoder) releaseNotice(n *ReleaseNotice) {
+func (e *encoder) releaseNotice(n *lockcmd.ReleaseNotice) {
 	if e.extension(extReleaseNotice, n != nil) {
 		e.Bool(n.ByOperator)
 		e.Bool(n.ForMove)
@@ -355,12 +347,12 @@ func (e *encoder) releaseNotice(n *ReleaseNotice) {
 	}
 }
 
-func (d *decoder) releaseNotice() *ReleaseNotice {
+func (d *decoder) releaseNotice() *lockcmd.ReleaseNotice {
 	if !d.extension(extReleaseNotice) {
 		return nil
 	}
 	if d.v0 {
-		return &ReleaseNotice{ByOperator: d.Bool(), Reason: d.Text(), Deadline: d.Int()}
+		return &lockcmd.ReleaseNotice{ByOperator: d.Bool(), Reason: d.Text(), Deadline: d.Int()}
 	}
-	return &ReleaseNotice{d.Bool(), d.Bool(), d.Text(), d.Int(), d.Text()}
+	return &lockcmd.ReleaseNotice{ByOperator: d.Bool(), ForMove: d.Bool(), Reason: d.Text(), Deadline: d.Int(), Principal: d.Text()}
 }

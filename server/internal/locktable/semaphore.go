@@ -3,6 +3,8 @@ package locktable
 import (
 	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Semaphores (HF-27).
@@ -34,17 +36,12 @@ type semaphore struct {
 	waiters    int                     // the length of queue, plus the suspended entries that want permits
 }
 
-func (c Claim) takesPermits() bool { return c.Take > 0 }
-
-// hasPermits reports whether any of the claims is for permits.
-func hasPermits(claims []Claim) bool { return slices.ContainsFunc(claims, Claim.takesPermits) }
-
 // resolvePermits returns a copy of the claims in which every claim for permits has the size of its
 // semaphore. If a claim does not fit that size, it rejects the command and returns nil (HF-27.2).
-func (t *Table) resolvePermits(ns *namespace, named []Claim) []Claim {
+func (t *Table) resolvePermits(ns *namespace, named []lockcmd.Claim) []lockcmd.Claim {
 	named = slices.Clone(named)
 	for i, c := range named {
-		if !c.takesPermits() {
+		if !c.TakesPermits() {
 			continue
 		}
 		size := cmp.Or(t.admission.Policy.Lock(ns.name, c.Name).Permits, c.Permits)
@@ -52,7 +49,7 @@ func (t *Table) resolvePermits(ns *namespace, named []Claim) []Claim {
 			size = l.semaphore.permits
 		}
 		if c.Take > size || c.Permits != 0 && c.Permits != size {
-			t.reject(PermitsMismatch)
+			t.reject(lockcmd.PermitsMismatch)
 			t.result.Name, t.result.Limit = c.Name, size
 			return nil
 		}
@@ -98,12 +95,12 @@ func (s *semaphore) removeHolder(g *grant) {
 	}
 }
 
-func (s *semaphore) addTombstone(id GrantID, take uint32) {
+func (s *semaphore) addTombstone(id lockcmd.GrantID, take uint32) {
 	mapOf(&s.tombstones).Set(id, take)
 	s.taken += int64(take)
 }
 
-func (s *semaphore) removeTombstone(id GrantID) {
+func (s *semaphore) removeTombstone(id lockcmd.GrantID) {
 	take, _ := mapOf(&s.tombstones).Delete(id)
 	s.taken -= int64(take)
 	s.wakeFirst()
@@ -152,7 +149,7 @@ func (s *semaphore) oldestOvertaken(qe *queueEntry, until, oldest *request) *req
 		if until != nil && w.label >= until.label {
 			return false
 		}
-		if w.arrival.before(cmp.Or(oldest, qe.request).arrival) {
+		if w.arrival.Before(cmp.Or(oldest, qe.request).arrival) {
 			oldest = w
 		}
 		return true
@@ -161,23 +158,23 @@ func (s *semaphore) oldestOvertaken(qe *queueEntry, until, oldest *request) *req
 }
 
 // claimOf returns a grant's claim on the lock in the given mode, with any permits that it holds there.
-func (l *lock) claimOf(g *grant, mode Mode) Claim {
-	c := Claim{Name: l.name, Mode: mode}
+func (l *lock) claimOf(g *grant, mode lockcmd.Mode) lockcmd.Claim {
+	c := lockcmd.Claim{Name: l.name, Mode: mode}
 	if l.semaphore != nil {
 		l.semaphore.describe(g, &c)
 	}
 	return c
 }
 
-func (s *semaphore) describe(g *grant, c *Claim) {
+func (s *semaphore) describe(g *grant, c *lockcmd.Claim) {
 	if take, ok := mapOf(&s.holders).Get(g.id); ok {
 		c.Permits, c.Take = s.permits, take
 	}
 }
 
 // claim returns the claim for which the entry waits.
-func (qe *queueEntry) claim() Claim {
-	c := Claim{Name: qe.lock.name, Mode: qe.wanted}
+func (qe *queueEntry) claim() lockcmd.Claim {
+	c := lockcmd.Claim{Name: qe.lock.name, Mode: qe.wanted}
 	if qe.wantedTake > 0 {
 		c.Permits, c.Take = qe.lock.semaphore.permits, qe.wantedTake
 	}

@@ -3,22 +3,24 @@ package locktable
 import (
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-func (f *fixture) acquireClaims(owner string, claims ...Claim) *Acquire {
-	return &Acquire{Caller: f.caller(1, 1000), Owner: owner, Claims: claims, WaitLimit: day}
+func (f *fixture) acquireClaims(owner string, claims ...lockcmd.Claim) *lockcmd.Acquire {
+	return &lockcmd.Acquire{Caller: f.caller(1, 1000), Owner: owner, Claims: claims, WaitLimit: day}
 }
 
 // HF-27.9: a holder of one busy semaphore queues for another without a reduction.
 func TestWaitForPermitsIgnoresQueueLength(t *testing.T) {
 	f := newFixture(1)
 	for i := range 2000 {
-		f.apply([]Command{
+		f.apply([]lockcmd.Command{
 			f.acquireClaims(fmt.Sprint("t", i), permitsOf("pools/tenant", 1, 10)),
 			f.acquireClaims(fmt.Sprint("g", i), permitsOf("pools/global", 1, 10)),
 		})
 	}
-	var commands []Command
+	var commands []lockcmd.Command
 	for i := range 10 {
 		commands = append(commands, f.acquireClaims(fmt.Sprint("t", i), permitsOf("pools/global", 1, 10)))
 	}
@@ -34,12 +36,12 @@ func TestWaitForPermitsIgnoresQueueLength(t *testing.T) {
 func TestOneRequestBlocksManyPermitHolders(t *testing.T) {
 	const holders = 1000
 	gate := permitsOf("gate", 1, 1)
-	for keeper, want := range map[string]Outcome{"urgent": DeadlockVictim, "other": Queued} {
+	for keeper, want := range map[string]lockcmd.Outcome{"urgent": lockcmd.DeadlockVictim, "other": lockcmd.Queued} {
 		f := newFixture(1)
-		f.mustApply(t, f.acquireClaims(keeper, gate), Granted)
+		f.mustApply(t, f.acquireClaims(keeper, gate), lockcmd.Granted)
 		for i := range holders {
-			f.mustApply(t, f.acquireClaims(fmt.Sprint(i), permitsOf("pool", 1, holders)), Granted)
-			f.mustApply(t, f.acquireClaims(fmt.Sprint(i), gate), Queued)
+			f.mustApply(t, f.acquireClaims(fmt.Sprint(i), permitsOf("pool", 1, holders)), lockcmd.Granted)
+			f.mustApply(t, f.acquireClaims(fmt.Sprint(i), gate), lockcmd.Queued)
 		}
 		urgent := f.acquireClaims("urgent", permitsOf("pool", holders, holders))
 		urgent.Priority = 1
@@ -58,13 +60,13 @@ func BenchmarkPermitHandoff(b *testing.B) {
 	for _, waiters := range []int{10, 10_000} {
 		b.Run(fmt.Sprint("waiters=", waiters), func(b *testing.B) {
 			f := newFixture(1)
-			acquire := func() *Acquire { return f.acquireClaims(fmt.Sprint(f.index), permitsOf("db/pool", 1, 10)) }
+			acquire := func() *lockcmd.Acquire { return f.acquireClaims(fmt.Sprint(f.index), permitsOf("db/pool", 1, 10)) }
 			for range 10 + waiters {
-				f.apply([]Command{acquire()})
+				f.apply([]lockcmd.Command{acquire()})
 			}
-			for oldest := GrantID(1); b.Loop(); oldest++ {
-				f.mustApply(b, acquire(), Queued)
-				f.mustApply(b, &Release{Caller: f.caller(1, 1000), Grant: oldest}, Done)
+			for oldest := lockcmd.GrantID(1); b.Loop(); oldest++ {
+				f.mustApply(b, acquire(), lockcmd.Queued)
+				f.mustApply(b, &lockcmd.Release{Caller: f.caller(1, 1000), Grant: oldest}, lockcmd.Done)
 			}
 		})
 	}

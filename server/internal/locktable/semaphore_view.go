@@ -3,6 +3,8 @@ package locktable
 import (
 	"math/bits"
 	"sort"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // PermitUsage describes a semaphore. It is zero for a name that is not in use as one (HF-27.8).
@@ -33,9 +35,9 @@ func (qe *queueEntry) permitWaitersAhead() int {
 
 // appendPermitBlockers extends a blocker list and its total with the holders, tombstones and waiters
 // that keep the entry from its permits (HF-27.8).
-func (qe *queueEntry) appendPermitBlockers(blockers []Blocker, total int) ([]Blocker, int) {
+func (qe *queueEntry) appendPermitBlockers(blockers []lockcmd.Blocker, total int) ([]lockcmd.Blocker, int) {
 	l, s, t := qe.lock, qe.lock.semaphore, qe.lock.ns.t
-	add := func(b Blocker) (more bool) {
+	add := func(b lockcmd.Blocker) (more bool) {
 		if len(blockers) < maxBlockers {
 			blockers = append(blockers, b)
 		}
@@ -43,11 +45,11 @@ func (qe *queueEntry) appendPermitBlockers(blockers []Blocker, total int) ([]Blo
 	}
 	if !s.fits(qe.take) {
 		total += mapOf(&s.holders).Len() + mapOf(&s.tombstones).Len()
-		mapOf(&s.holders).Scan(func(id GrantID, take uint32) bool {
+		mapOf(&s.holders).Scan(func(id lockcmd.GrantID, take uint32) bool {
 			o := t.grant(id).owner
-			return add(Blocker{Kind: Holder, Name: l.name, Mode: IX, Take: take, Session: o.session.id, Owner: o.key, Grant: id})
+			return add(lockcmd.Blocker{Kind: lockcmd.Holder, Name: l.name, Mode: lockcmd.IX, Take: take, Session: o.session.id, Owner: o.key, Grant: id})
 		})
-		mapOf(&s.tombstones).Scan(func(id GrantID, _ uint32) bool { return add(t.tombstones[id].blocker(l)) })
+		mapOf(&s.tombstones).Scan(func(id lockcmd.GrantID, _ uint32) bool { return add(t.tombstones[id].blocker(l)) })
 	}
 	setOf(s.queue).Scan(func(other *queueEntry) bool { return other != qe && add(other.blocker()) })
 	return blockers, total + qe.permitWaitersAhead()
@@ -64,18 +66,18 @@ func (l *lock) permitHolder(take uint32) *grant {
 }
 
 // waitingFor is like lock.waitingFor for the requests that wait for g's permits.
-func (s *semaphore) waitingFor(g *grant) (requests int, total Millis) {
+func (s *semaphore) waitingFor(g *grant) (requests int, total lockcmd.Millis) {
 	if _, holds := mapOf(&s.holders).Get(g.id); !holds || s.first() == nil || s.fits(s.first().take) {
 		return 0, 0
 	}
-	seen, last := 0, Millis(0)
+	seen, last := 0, lockcmd.Millis(0)
 	setOf(s.queue).Reverse(func(qe *queueEntry) bool {
 		g.table().meter.add(1)
 		last = qe.request.timeBlockedBy(g)
 		seen, total = seen+1, total+last
 		return seen < maxBlockingScan
 	})
-	return setOf(s.queue).Len(), total + Millis(setOf(s.queue).Len()-seen)*last
+	return setOf(s.queue).Len(), total + lockcmd.Millis(setOf(s.queue).Len()-seen)*last
 }
 
 // addSemaphore adds all users of a semaphore that has waiters. s may be nil.

@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // openSession opens a session, or returns the one that was opened with the same nonce (HF-2.1,
 // HF-7.4).
-func (t *Table) openSession(c *OpenSession) {
-	key := c.nonceKey()
+func (t *Table) openSession(c *lockcmd.OpenSession) {
+	key := openSessionNonce(c)
 	digest := t.digest(c)
 	if n := t.nonces[key]; c.Nonce != "" && n != nil {
 		s := t.sessions[n.session]
@@ -22,7 +23,7 @@ func (t *Table) openSession(c *OpenSession) {
 		t.setResultSession(s)
 		switch {
 		case n.digest != digest:
-			t.reject(RequestIDReused)
+			t.reject(lockcmd.RequestIDReused)
 		case !s.alive():
 			t.rejectExpired(s)
 		default:
@@ -31,7 +32,7 @@ func (t *Table) openSession(c *OpenSession) {
 		}
 		return
 	}
-	need := Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, c.Metadata, c.Nonce)}
+	need := lockcmd.Usage{Sessions: 1, Bytes: sessionBytes(c.Namespace, c.Principal, c.Metadata, c.Nonce)}
 	if !t.requireNamespace(c, c.Namespace) || !t.checkOpenQuotas(c.Namespace, c.Principal, need) {
 		return
 	}
@@ -46,7 +47,7 @@ func (t *Table) openSession(c *OpenSession) {
 	t.succeed()
 }
 
-func (t *Table) newSession(principal, namespace string, ttl Millis, metadata, nonce string) *session {
+func (t *Table) newSession(principal, namespace string, ttl lockcmd.Millis, metadata, nonce string) *session {
 	t.globals.sessionsOpened++
 	t.meter.add(2 * entitySteps)
 	s := &session{
@@ -63,12 +64,12 @@ func (t *Table) attachSession(s *session) {
 	s.ns = t.ensureNamespace(s.namespace)
 	s.ns.sessions++
 	s.waits.LinksOf = func(r *request) *list.Links[*request] { return &r.sessionLinks }
-	s.timer = timer{kind: sessionTimer, id: Index{Entry: uint64(s.id)}}
+	s.timer = timer{kind: sessionTimer, id: lockcmd.Index{Entry: uint64(s.id)}}
 	t.sessions[s.id] = s
 	s.tenant = t.ensureTenant(s.namespace, s.principal)
 	s.tenant.chargeBytes(s.bytes())
 	if s.alive() {
-		s.tenant.charge(Usage{Sessions: 1})
+		s.tenant.charge(lockcmd.Usage{Sessions: 1})
 	}
 }
 
@@ -90,22 +91,22 @@ func (t *Table) setResultSession(s *session) {
 }
 
 func (t *Table) rejectExpired(s *session) {
-	t.reject(SessionExpired)
+	t.reject(lockcmd.SessionExpired)
 	t.result.Ended, t.result.Detail = s.ended, s.detail
 }
 
 // authorize returns and renews the session of a command. If the session is unknown, has ended or
 // belongs to another principal, it rejects the command and returns nil (HF-2.2, HF-2.3).
-func (t *Table) authorize(id SessionID, principal string) *session {
+func (t *Table) authorize(id lockcmd.SessionID, principal string) *session {
 	s := t.session(id)
 	switch {
 	case s == nil:
-		t.reject(SessionNotFound)
+		t.reject(lockcmd.SessionNotFound)
 		t.result.Session = id
 		t.examineUnknownSession(id)
 		return nil
 	case s.principal != principal:
-		t.reject(PermissionDenied)
+		t.reject(lockcmd.PermissionDenied)
 		t.result.Session = id
 		return nil
 	}
@@ -128,16 +129,16 @@ func (s *session) inNamespace(namespace string) bool {
 
 // authorizeIn is like authorize, but treats a session in another namespace as unknown (HF-5.3).
 // The result for another principal's session does not depend on the namespace, which it would reveal.
-func (t *Table) authorizeIn(namespace string, c *Caller) *session {
+func (t *Table) authorizeIn(namespace string, c *lockcmd.Caller) *session {
 	if s := t.session(c.Session); s != nil && s.principal == c.Principal && !s.inNamespace(namespace) {
-		t.reject(SessionNotFound)
+		t.reject(lockcmd.SessionNotFound)
 		t.result.Session = c.Session
 		return nil
 	}
 	return t.authorize(c.Session, c.Principal)
 }
 
-func (t *Table) renewSession(c *RenewSession) {
+func (t *Table) renewSession(c *lockcmd.RenewSession) {
 	if s := t.authorize(c.Session, c.Principal); s != nil {
 		if !t.isThrottled() { // the client repeats the acknowledgement in later commands
 			t.acknowledge(s, c.Acked)
@@ -147,39 +148,39 @@ func (t *Table) renewSession(c *RenewSession) {
 }
 
 // closeSession ends a session on behalf of its client (HF-2.3).
-func (t *Table) closeSession(c *CloseSession) {
+func (t *Table) closeSession(c *lockcmd.CloseSession) {
 	s := t.authorize(c.Session, c.Principal)
 	if s == nil {
 		return
 	}
-	reason := Closed
+	reason := lockcmd.Closed
 	if c.Abandon {
-		reason = Abandoned
+		reason = lockcmd.Abandoned
 	}
 	t.endByCommand(s, reason, "")
 }
 
 // revokeSession ends a session on behalf of an operator.
-func (t *Table) revokeSession(c *RevokeSession) {
+func (t *Table) revokeSession(c *lockcmd.RevokeSession) {
 	s := t.sessions[c.Session]
 	t.result.Session = c.Session
 	switch {
 	case !s.inNamespace(c.Namespace):
 		if t.requireRevokeAll(c, c.Namespace) {
-			t.reject(SessionNotFound)
+			t.reject(lockcmd.SessionNotFound)
 		}
 	case !t.requireRevokeAll(c, s.namespace):
 	case !s.alive():
 		t.rejectExpired(s)
 	default:
 		t.result.Namespace = s.namespace
-		t.endByCommand(s, RevokedByOperator, t.reasonToStore(c, s, c.Reason))
+		t.endByCommand(s, lockcmd.RevokedByOperator, t.reasonToStore(c, s, c.Reason))
 	}
 }
 
 // endByCommand ends a session and emits its event. Its waits and grants are removed after the work
 // that is already in the backlog.
-func (t *Table) endByCommand(s *session, reason EndReason, detail string) {
+func (t *Table) endByCommand(s *session, reason lockcmd.EndReason, detail string) {
 	t.succeed()
 	t.endSession(s, reason, detail)
 	t.emitSessionEnded(s)
@@ -191,15 +192,15 @@ func (t *Table) endByCommand(s *session, reason EndReason, detail string) {
 // endSession marks a session as ended. From then on its commands are rejected, its waits are
 // aborted and its grants are ending (HF-2.3, HF-2.3a). The caller must schedule the removal of any
 // waits and grants.
-func (t *Table) endSession(s *session, reason EndReason, detail string) {
+func (t *Table) endSession(s *session, reason lockcmd.EndReason, detail string) {
 	t.store.touch(s.header())
 	t.meter.add(entitySteps + s.waits.Len)
 	s.ended, s.detail, s.endedAt = reason, detail, t.globals.time
 	t.deadlines.remove(&s.timer)
-	s.tenant.charge(Usage{Sessions: -1, Bytes: int64(len(detail))})
-	outcome := SessionEnded
-	if reason == RevokedByOperator {
-		outcome = Revoked
+	s.tenant.charge(lockcmd.Usage{Sessions: -1, Bytes: int64(len(detail))})
+	outcome := lockcmd.SessionEnded
+	if reason == lockcmd.RevokedByOperator {
+		outcome = lockcmd.Revoked
 	}
 	for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
 		if r.isQueued() {
@@ -216,14 +217,14 @@ func (t *Table) endSession(s *session, reason EndReason, detail string) {
 }
 
 func (t *Table) emitSessionEnded(s *session) {
-	t.emit(Event{
-		Kind: EventSessionEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id,
+	t.emit(lockcmd.Event{
+		Kind: lockcmd.EventSessionEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id,
 		Ended: s.ended, Detail: s.detail, SessionMetadata: s.metadata,
 	})
 }
 
 // endImplicit ends an implicit session that has no grants or waits left (HF-4.12).
-func (t *Table) endImplicit(s *session, reason EndReason, detail string) {
+func (t *Table) endImplicit(s *session, reason lockcmd.EndReason, detail string) {
 	if !s.implicit || !s.alive() || s.grants.Len > 0 || s.waits.Len > 0 {
 		return
 	}
@@ -300,7 +301,7 @@ func (s *session) eachGrant() iter.Seq[*grant] {
 
 // session returns a live or retained session, or nil. It caches the last lookup, so views must not
 // call it.
-func (t *Table) session(id SessionID) *session {
+func (t *Table) session(id lockcmd.SessionID) *session {
 	if s := t.cachedSession; s != nil && s.id == id && !s.dropped {
 		return s
 	}

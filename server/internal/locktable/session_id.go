@@ -3,6 +3,8 @@ package locktable
 import (
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -18,19 +20,19 @@ const (
 // so an ID has 19 digits and fits in an int64.
 //
 // A table without a key numbers its sessions 1, 2, 3, which keeps tests readable. Servers always set a key.
-func (t *Table) NthSessionID(n uint64) SessionID {
+func (t *Table) NthSessionID(n uint64) lockcmd.SessionID {
 	if t.globals.sessionKey == 0 {
-		return SessionID(n)
+		return lockcmd.SessionID(n)
 	}
 	left, right := n>>halfBits&halfMask, n&halfMask
 	for round := range uint64(feistelRounds) {
 		left, right = right, left^t.feistel(round, right)
 	}
-	return SessionID(sessionIDBit | left<<halfBits | right)
+	return lockcmd.SessionID(sessionIDBit | left<<halfBits | right)
 }
 
 // sessionNumber is the inverse of NthSessionID. It returns 0 for a malformed ID.
-func (t *Table) sessionNumber(id SessionID) uint64 {
+func (t *Table) sessionNumber(id lockcmd.SessionID) uint64 {
 	if t.globals.sessionKey == 0 {
 		return uint64(id)
 	}

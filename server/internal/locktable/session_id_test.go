@@ -1,13 +1,17 @@
 package locktable
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // HF-2.1: IDs fit in an int64, differ between clusters, and are never one mistyped digit apart.
 func TestSessionIDsAreSparse(t *testing.T) {
-	ids := map[SessionID]bool{}
+	ids := map[lockcmd.SessionID]bool{}
 	for _, key := range []uint64{1, 2} {
 		table := New()
-		table.Apply(Batch{Index: 1, Commands: []Command{&Bootstrap{ClusterID: "c", SessionKey: key}}})
+		table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "c", SessionKey: key}}})
 		for i := range uint64(2000) {
 			for _, n := range []uint64{i + 1, i + 1<<31} {
 				id := table.NthSessionID(n)
@@ -19,8 +23,8 @@ func TestSessionIDsAreSparse(t *testing.T) {
 		}
 	}
 	for id := range ids {
-		for place := SessionID(1); place < id; place *= 10 {
-			for digit := SessionID(1); digit < 10; digit++ {
+		for place := lockcmd.SessionID(1); place < id; place *= 10 {
+			for digit := lockcmd.SessionID(1); digit < 10; digit++ {
 				if ids[id+digit*place] {
 					t.Fatalf("IDs %d and %d differ in one digit", id, id+digit*place)
 				}

@@ -5,16 +5,17 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-30.12
 func TestUpdateDirectoryComparesRevision(t *testing.T) {
 	f, value := newFixture(0), []byte("1")
-	first := &UpdateDirectory{Records: []catalog.DirectoryRecord{{Key: "a", Value: value}, {Key: "b", Value: value}, {Key: "c", Value: value}}}
-	f.mustApply(t, first, Done)
+	first := &lockcmd.UpdateDirectory{Records: []catalog.DirectoryRecord{{Key: "a", Value: value}, {Key: "b", Value: value}, {Key: "c", Value: value}}}
+	f.mustApply(t, first, lockcmd.Done)
 	value[0] = 'x' // the log entry's memory is reused
-	f.mustApply(t, &UpdateDirectory{1, []catalog.DirectoryRecord{{Key: "b", Value: nil}, {Key: "c", Value: []byte("2")}}}, Done)
-	f.mustApply(t, first, Rejected)
+	f.mustApply(t, &lockcmd.UpdateDirectory{ExpectedRevision: 1, Records: []catalog.DirectoryRecord{{Key: "b", Value: nil}, {Key: "c", Value: []byte("2")}}}, lockcmd.Done)
+	f.mustApply(t, first, lockcmd.Rejected)
 	r := f.restored(t)
 	got := bytes.Join([][]byte{r.DirectoryRecord("a"), r.DirectoryRecord("b"), r.DirectoryRecord("c")}, []byte(","))
 	if string(got) != "1,,2" || r.DirectoryRevision() != 2 {
@@ -26,11 +27,11 @@ func TestUpdateDirectoryComparesRevision(t *testing.T) {
 func TestSyncTokens(t *testing.T) {
 	east, west := newClusters(t)
 	create := func(f *fixture, id string) {
-		f.mustApply(t, &CreateToken{ID: id, Name: id, Hash: [32]byte{id[0]}, ExpiresAt: day}, Done)
+		f.mustApply(t, &lockcmd.CreateToken{ID: id, Name: id, Hash: [32]byte{id[0]}, ExpiresAt: day}, lockcmd.Done)
 	}
 	sync := func(export []byte, want string) {
 		t.Helper()
-		west.mustApply(t, &SyncTokens{west.Guard(), export}, Done)
+		west.mustApply(t, &lockcmd.SyncTokens{Guard: west.Guard(), Tokens: export}, lockcmd.Done)
 		got := ""
 		for token := range west.admission.Tokens.All {
 			got += string(token.Hash[:1])
@@ -45,17 +46,17 @@ func TestSyncTokens(t *testing.T) {
 	create(east, "c")
 	old := east.ExportTokens()
 	sync(old, "abc")
-	east.mustApply(t, &RevokeToken{ID: "a"}, Done)
+	east.mustApply(t, &lockcmd.RevokeToken{ID: "a"}, lockcmd.Done)
 	sync(east.ExportTokens(), "bc")
 	sync(old, "bc")
-	west.mustApply(t, &RevokeToken{ID: "c"}, Done)
+	west.mustApply(t, &lockcmd.RevokeToken{ID: "c"}, lockcmd.Done)
 	create(east, "d")
 	sync(east.ExportTokens(), "bd")
 
 	// The directory is restored to its old state.
-	west.mustApply(t, &AttachDirectory{DirectoryID: "east", DirectoryEpoch: 7}, Done)
-	west.mustApply(t, &SyncTokens{Tokens: east.ExportTokens()}, Rejected)
-	west.mustApply(t, &SyncTokens{west.Guard(), old[:len(old)-1]}, Rejected)
+	west.mustApply(t, &lockcmd.AttachDirectory{DirectoryID: "east", DirectoryEpoch: 7}, lockcmd.Done)
+	west.mustApply(t, &lockcmd.SyncTokens{Tokens: east.ExportTokens()}, lockcmd.Rejected)
+	west.mustApply(t, &lockcmd.SyncTokens{Guard: west.Guard(), Tokens: old[:len(old)-1]}, lockcmd.Rejected)
 	sync(old, "ab")
 }
 
@@ -63,8 +64,8 @@ func TestSyncTokens(t *testing.T) {
 func TestPlacementIsPublishedAsNewState(t *testing.T) {
 	east, _ := newClusters(t)
 	before := east.AdmissionState()
-	after := east.apply([]Command{placeAt(1, Away)}).Admission
-	if after == nil || after.Serves(DefaultNamespace) || !before.Serves(DefaultNamespace) {
+	after := east.apply([]lockcmd.Command{placeAt(1, lockcmd.Away)}).Admission
+	if after == nil || after.Serves(lockcmd.DefaultNamespace) || !before.Serves(lockcmd.DefaultNamespace) {
 		t.Errorf("got the states %+v and %+v, want only the first to serve the namespace", before, after)
 	}
 }

@@ -3,6 +3,7 @@ package locktable
 import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -15,23 +16,23 @@ import (
 type globals struct {
 	entityHeader
 	clusterID      string
-	index          uint64 // Raft index of the last batch
-	time           Millis // cluster time; never decreases
+	index          uint64         // Raft index of the last batch
+	time           lockcmd.Millis // cluster time; never decreases
 	epoch          uint32
-	tokenCounter   uint64     // the last token, or a floor; never decreases
-	graceEnd       Millis     // 0 unless a grace period is running (HF-23.3)
-	graceCause     GraceCause // NoGrace for a recovery, as in semantics version 1
-	sessionsOpened uint64     // number of the last session, or a floor (HF-6.5)
-	sessionKey     uint64     // see NthSessionID
-	limits         Limits
+	tokenCounter   uint64             // the last token, or a floor; never decreases
+	graceEnd       lockcmd.Millis     // 0 unless a grace period is running (HF-23.3)
+	graceCause     lockcmd.GraceCause // lockcmd.NoGrace for a recovery, as in semantics version 1
+	sessionsOpened uint64             // number of the last session, or a floor (HF-6.5)
+	sessionKey     uint64             // see NthSessionID
+	limits         lockcmd.Limits
 	memoryFull     bool
-	capacity       Capacity
+	capacity       lockcmd.Capacity
 	version        uint32 // active semantics version
 	frontSeq       int64  // lowest backlog sequence number assigned so far
 	backSeq        int64  // highest backlog sequence number assigned so far
 	term           termState
 
-	sharding          Sharding
+	sharding          lockcmd.Sharding
 	directoryRevision uint64
 	apiTokenVersion   uint64 // orders the exports of API tokens; a member has that of its last import
 }
@@ -40,40 +41,40 @@ type globals struct {
 // that its client can learn why it ended.
 type session struct {
 	entityHeader
-	id        SessionID
+	id        lockcmd.SessionID
 	principal string
 	namespace string
 	metadata  string
 	nonce     string
-	ttl       Millis
-	deadline  Millis
-	openedAt  Millis
+	ttl       lockcmd.Millis
+	deadline  lockcmd.Millis
+	openedAt  lockcmd.Millis
 	implicit  bool   // opened by a sessionless acquire (HF-4.12)
 	floor     uint64 // new requests need a higher ID; never decreases (HF-7.2)
 
-	ended    EndReason // NotEnded while the session is alive
+	ended    lockcmd.EndReason // lockcmd.NotEnded while the session is alive
 	detail   string
-	endedAt  Millis
+	endedAt  lockcmd.Millis
 	endedSeq uint64 // position in Table.endedSessions
 
 	// Derived.
 	ns             *namespace
 	tenant         tenant
-	poolIndex      [scopeCount]uint64   // poolItem.index in the pool of each account, or 0
-	owners         hashindex.Table      // registered owners by key
-	dedup          list.Chain[dedupRef] // in completion order
-	minDedupID     uint64               // lower bound on the request IDs in dedup
-	maxDedupID     uint64               // upper bound on the request IDs in dedup
-	waitsByID      map[uint64]*request  // the waits that have a request ID
-	waits          list.List[*request]  // in arrival order, including aborted waits
-	grants         list.Chain[grantRef] // in ID order, including ending grants
-	holdingLinks   list.Links[*session] // in namespace.holding
-	endItem        *backlogItem         // the item that cleans up after the session
-	timer          timer                // may be earlier than deadline
-	queuedAcquires int                  // these count toward the grant quota
+	poolIndex      [lockcmd.ScopeCount]uint64 // poolItem.index in the pool of each account, or 0
+	owners         hashindex.Table            // registered owners by key
+	dedup          list.Chain[dedupRef]       // in completion order
+	minDedupID     uint64                     // lower bound on the request IDs in dedup
+	maxDedupID     uint64                     // upper bound on the request IDs in dedup
+	waitsByID      map[uint64]*request        // the waits that have a request ID
+	waits          list.List[*request]        // in arrival order, including aborted waits
+	grants         list.Chain[grantRef]       // in ID order, including ending grants
+	holdingLinks   list.Links[*session]       // in namespace.holding
+	endItem        *backlogItem               // the item that cleans up after the session
+	timer          timer                      // may be earlier than deadline
+	queuedAcquires int                        // these count toward the grant quota
 }
 
-func (s *session) alive() bool { return s.ended == NotEnded }
+func (s *session) alive() bool { return s.ended == lockcmd.NotEnded }
 
 // dedupEntry is the cached final result of a request (HF-7.2).
 type dedupEntry struct {
@@ -83,12 +84,12 @@ type dedupEntry struct {
 	seq        uint64 // completion order within the session
 	digest     uint64
 	firstIndex uint64 // Raft index of the original result
-	grantID    GrantID
+	grantID    lockcmd.GrantID
 	details    *dedupDetails // nil if the token equals grantID and the other details are zero
 	kind       dedupKind
-	outcome    Outcome
-	rejection  Rejection
-	ended      EndReason
+	outcome    lockcmd.Outcome
+	rejection  lockcmd.Rejection
+	ended      lockcmd.EndReason
 
 	// Derived.
 	grant grantRef                  // counted in grant.refs
@@ -97,10 +98,10 @@ type dedupEntry struct {
 
 // dedupDetails holds the rarely used fields of a dedupEntry.
 type dedupDetails struct {
-	token  Token
+	token  lockcmd.Token
 	detail string
-	quota  QuotaLimit
-	cause  *Cause
+	quota  lockcmd.QuotaLimit
+	cause  *lockcmd.Cause
 }
 
 // dedupKind tells Cancel what kind of command created an entry.
@@ -116,13 +117,13 @@ const (
 // deduplication entries refer to it, so that a replay can report why it ended (HF-2.9).
 type grant struct {
 	entityHeader
-	id        GrantID
+	id        lockcmd.GrantID
 	owner     *owner // encoded as session ID and key; never nil
-	grantedAt Millis
+	grantedAt lockcmd.Millis
 	*grantExtras
 	depth  uint32
-	ending EndReason // set once the grant's removal is scheduled (HF-2.3a)
-	ended  EndReason // set once the grant is removed from its locks
+	ending lockcmd.EndReason // set once the grant's removal is scheduled (HF-2.3a)
+	ended  lockcmd.EndReason // set once the grant is removed from its locks
 
 	// Derived.
 	refs       uint16                    // deduplication entries that refer to the grant
@@ -134,9 +135,9 @@ type grant struct {
 // grantExtras holds the fields that most grants do not use. Call mutableExtras before writing to
 // them.
 type grantExtras struct {
-	GrantOptions
-	newToken Token // from an upgrade or a parent; 0 means the grant ID
-	leaseEnd Millis
+	lockcmd.GrantOptions
+	newToken lockcmd.Token // from an upgrade or a parent; 0 means the grant ID
+	leaseEnd lockcmd.Millis
 	// renewedIn is the entry of the latest renewal of the lease, or 0. A re-entry resets it (HF-28.3).
 	renewedIn uint64
 	detail    string
@@ -155,7 +156,7 @@ var noExtras grantExtras
 
 // isDefault reports whether no field is set.
 func (x *grantExtras) isDefault() bool {
-	return x.GrantOptions == GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.renewedIn == 0 && x.detail == "" &&
+	return x.GrantOptions == lockcmd.GrantOptions{} && x.newToken == 0 && x.leaseEnd == 0 && x.renewedIn == 0 && x.detail == "" &&
 		x.parents == nil && x.operatorDeadline == operatorDeadline{} && x.reserved == 0 && x.pendingConvert == nil && x.timers == nil &&
 		x.holdsByName == nil
 }
@@ -171,28 +172,28 @@ func (g *grant) mutableExtras() *grantExtras {
 func (g *grant) session() *session { return g.owner.session }
 
 // maxHoldEnd returns the grant's max-hold deadline, or 0 if it has none.
-func (g *grant) maxHoldEnd() Millis {
+func (g *grant) maxHoldEnd() lockcmd.Millis {
 	if g.MaxHold <= 0 {
 		return g.limit
 	}
-	return earlier(g.grantedAt+g.MaxHold, g.limit)
+	return lockcmd.EarlierDeadline(g.grantedAt+g.MaxHold, g.limit)
 }
 
 // token returns the current fencing token (HF-6.1).
-func (g *grant) token() Token {
+func (g *grant) token() lockcmd.Token {
 	if g.newToken != 0 {
 		return g.newToken
 	}
-	return Token(g.id)
+	return lockcmd.Token(g.id)
 }
 
 // isEnding reports whether the grant is awaiting removal by the backlog. An ending grant still
 // excludes other owners, but its own owner can no longer use it (HF-2.3a).
-func (g *grant) isEnding() bool { return g.ending != NotEnded || !g.session().alive() }
+func (g *grant) isEnding() bool { return g.ending != lockcmd.NotEnded || !g.session().alive() }
 
 // endReason returns why an ending grant ends, and the operator's reason if it was revoked.
-func (g *grant) endReason() (EndReason, string) {
-	if g.ending == NotEnded {
+func (g *grant) endReason() (lockcmd.EndReason, string) {
+	if g.ending == lockcmd.NotEnded {
 		return g.session().ended, g.session().detail
 	}
 	return g.ending, g.detail
@@ -202,34 +203,34 @@ func (g *grant) endReason() (EndReason, string) {
 // identifies it.
 type request struct {
 	entityHeader
-	GrantOptions
+	lockcmd.GrantOptions
 	nesting        // an upgrade may also list children (see conversionNesting)
-	arrival        Index
-	arrivedAt      Millis
+	arrival        lockcmd.Index
+	arrivedAt      lockcmd.Millis
 	session        *session
 	id             uint64
 	digest         uint64
 	ownerKey       string
-	named          []Claim // sorted by name; an upgrade has exactly one
-	converts       GrantID // the grant to upgrade; 0 for an acquire
-	deadline       Millis  // when the wait limit expires
+	named          []lockcmd.Claim // sorted by name; an upgrade has exactly one
+	converts       lockcmd.GrantID // the grant to upgrade; 0 for an acquire
+	deadline       lockcmd.Millis  // when the wait limit expires
 	priority       int32
 	pureConversion bool // fixed on arrival (HF-4.4)
-	onDeadlock     DeadlockAction
+	onDeadlock     lockcmd.DeadlockAction
 	noReentry      bool
 	suspension     suspension
-	reviewNext     bool     // the request is namespace.review
-	predecessor    Index    // arrival of the previous waiter in the wait order, or zero
-	starved        bool     // promoted after reaching the pass limit (HF-4.6)
-	overtakers     []Index  // arrivals of the distinct requests that overtook it
-	groups         []string // of the sender, for checking the request against a new policy; never modified
+	reviewNext     bool            // the request is namespace.review
+	predecessor    lockcmd.Index   // arrival of the previous waiter in the wait order, or zero
+	starved        bool            // promoted after reaching the pass limit (HF-4.6)
+	overtakers     []lockcmd.Index // arrivals of the distinct requests that overtook it
+	groups         []string        // of the sender, for checking the request against a new policy; never modified
 
 	inherited operatorDeadline // on arrival, because the request keeps its place if those grants end (HF-28.12)
 
-	abortOutcome Outcome // set by abortWait, along with the next two fields
-	ended        EndReason
+	abortOutcome lockcmd.Outcome // set by abortWait, along with the next two fields
+	ended        lockcmd.EndReason
 	detail       string
-	cause        *Cause // set if abortOutcome is Suspended
+	cause        *lockcmd.Cause // set if abortOutcome is Suspended
 
 	// Derived. The owner, grant, entries and label are valid only while the request is queued.
 	ns           *namespace
@@ -246,17 +247,17 @@ type request struct {
 }
 
 // isQueued reports whether an unfinished request is still in the wait order, as opposed to aborted.
-func (r *request) isQueued() bool { return r.abortOutcome == OutcomeNone }
+func (r *request) isQueued() bool { return r.abortOutcome == lockcmd.OutcomeNone }
 
 // tombstone blocks the claims of a grant that has ended until its lock delay or minimum hold expires
 // (HF-4.11, HF-28.1).
 type tombstone struct {
 	entityHeader
-	grant       GrantID
+	grant       lockcmd.GrantID
 	namespace   string
-	principal   string  // of the grant
-	claims      []Claim // including implied claims; sorted by name
-	deadline    Millis
+	principal   string          // of the grant
+	claims      []lockcmd.Claim // including implied claims; sorted by name
+	deadline    lockcmd.Millis
 	expired     bool // its removal is in the backlog
 	minHold     bool // the deadline is that of a minimum hold
 	minHoldOnly bool // and no lock delay applies, so a re-entry passes it (HF-28.1)
@@ -271,10 +272,10 @@ type tombstone struct {
 type nonce struct {
 	entityHeader
 	nonceKey
-	session     SessionID // 0 if a Cancel arrived before the acquire
-	digest      uint64    // of the opening command; if session is 0, the Cancel's batch offset
-	cancelIndex uint64    // if session is 0, the Raft index of the Cancel
-	expiresAt   Millis    // if session is 0, the eviction time
+	session     lockcmd.SessionID // 0 if a Cancel arrived before the acquire
+	digest      uint64            // of the opening command; if session is 0, the Cancel's batch offset
+	cancelIndex uint64            // if session is 0, the Raft index of the Cancel
+	expiresAt   lockcmd.Millis    // if session is 0, the eviction time
 }
 
 type nonceKey struct {
@@ -291,13 +292,13 @@ type backlogItem struct {
 	turn      int64 // position in the whole backlog, while it is the first in that queue
 	kind      backlogKind
 	namespace string
-	sessionID SessionID // itemEndSession, itemEndOwner
-	arrival   Index     // itemEndWait; the next request for itemAdmit
-	grant     GrantID   // itemEndGrant, itemEndTombstone; the last one for itemEndOwner and itemDropTombstones, the next for itemNotify
-	name      string    // the owner key of itemEndOwner, or the lock of itemNotify
-	mode      Mode      // itemNotify
-	announced bool      // itemEndSession: EventSessionEnded was emitted
-	done      bool      // itemPendingGrants, itemAdmit, itemNotify: completed or superseded
+	sessionID lockcmd.SessionID // itemEndSession, itemEndOwner
+	arrival   lockcmd.Index     // itemEndWait; the next request for itemAdmit
+	grant     lockcmd.GrantID   // itemEndGrant, itemEndTombstone; the last one for itemEndOwner and itemDropTombstones, the next for itemNotify
+	name      string            // the owner key of itemEndOwner, or the lock of itemNotify
+	mode      lockcmd.Mode      // itemNotify
+	announced bool              // itemEndSession: lockcmd.EventSessionEnded was emitted
+	done      bool              // itemPendingGrants, itemAdmit, itemNotify: completed or superseded
 
 	// Derived.
 	session   *session
@@ -324,10 +325,10 @@ type deadlockReport struct {
 	entityHeader
 	seq       uint64
 	namespace string
-	at        Index
-	time      Millis
-	cycle     []CycleStep
-	victim    Index // the victim's arrival; zero if the queue was reordered
+	at        lockcmd.Index
+	time      lockcmd.Millis
+	cycle     []lockcmd.CycleStep
+	victim    lockcmd.Index // the victim's arrival; zero if the queue was reordered
 }
 
 // storedPolicy is the source of the current policy. It is replaced instead of modified.
@@ -336,8 +337,8 @@ type storedPolicy struct {
 	revision uint64
 	document policy.Document
 
-	previous   policy.Document // what the last SetPolicy replaced, adjusted for later moves
-	rolledBack bool            // that SetPolicy was a rollback
+	previous   policy.Document // what the last lockcmd.SetPolicy replaced, adjusted for later moves
+	rolledBack bool            // that lockcmd.SetPolicy was a rollback
 }
 
 // Slab references. 0 is the null reference.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // catalogStore implements catalog.Store with an entity for each API token and directory record.
@@ -42,11 +43,11 @@ func (s *catalogStore) DeleteRecord(key string) {
 // storedToken is a valid, expired or revoked API token (HF-15.4).
 type storedToken struct {
 	entityHeader
-	catalog.APIToken       // shared with the catalog after a restore, so never modified
-	revokedAt        Index // zero unless the token is revoked
+	catalog.APIToken               // shared with the catalog after a restore, so never modified
+	revokedAt        lockcmd.Index // zero unless the token is revoked
 }
 
-func (token *storedToken) isRevoked() bool { return token.revokedAt != Index{} }
+func (token *storedToken) isRevoked() bool { return token.revokedAt != lockcmd.Index{} }
 
 func (token *storedToken) encode(to []byte) []byte {
 	e := encoder{to}
@@ -73,7 +74,7 @@ func (l *loader) buildTokens() {
 			valid = append(valid, &token.APIToken)
 		}
 	}
-	slices.SortFunc(revoked, func(a, b *catalog.APIToken) int { return stored[a.ID].revokedAt.compare(stored[b.ID].revokedAt) })
+	slices.SortFunc(revoked, func(a, b *catalog.APIToken) int { return stored[a.ID].revokedAt.Compare(stored[b.ID].revokedAt) })
 	t.catalog.RestoreTokens(valid, revoked)
 	t.publishTokens()
 }

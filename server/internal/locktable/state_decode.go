@@ -1,6 +1,9 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // decoder reads the table's types from one record. Errors are sticky, and are reported by end.
 type decoder struct {
@@ -24,27 +27,29 @@ func (d *decoder) strings() (list []string) {
 	return list
 }
 
-func (d *decoder) index() Index { return Index{d.Uint(), uint32(d.Uint())} }
+func (d *decoder) index() lockcmd.Index {
+	return lockcmd.Index{Entry: d.Uint(), Offset: uint32(d.Uint())}
+}
 
-func (d *decoder) mode() Mode {
+func (d *decoder) mode() lockcmd.Mode {
 	m := d.Uint()
-	if m >= uint64(modeCount) {
+	if m >= uint64(lockcmd.ModeCount) {
 		d.FailIf(true)
-		return None
+		return lockcmd.None
 	}
-	return Mode(m)
+	return lockcmd.Mode(m)
 }
 
 // claim reads the fields that follow the name of a claim.
-func (d *decoder) claim(name string) Claim {
+func (d *decoder) claim(name string) lockcmd.Claim {
 	if d.extension(encodedPermits) {
-		return Claim{Name: name, Mode: IX, Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
+		return lockcmd.Claim{Name: name, Mode: lockcmd.IX, Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
 	}
-	return Claim{Name: name, Mode: d.mode()}
+	return lockcmd.Claim{Name: name, Mode: d.mode()}
 }
 
-func (d *decoder) claims() []Claim {
-	claims := make([]Claim, d.Size())
+func (d *decoder) claims() []lockcmd.Claim {
+	claims := make([]lockcmd.Claim, d.Size())
 	for i := range claims {
 		claims[i] = d.claim(d.Text())
 	}
@@ -56,28 +61,28 @@ func (d *decoder) nesting() nesting {
 	return nesting{parents: union(entered, d.grantIDs(extEnclosing)), entered: entered}
 }
 
-func (d *decoder) grantIDs(tag extensionTag) (ids []GrantID) {
+func (d *decoder) grantIDs(tag extensionTag) (ids []lockcmd.GrantID) {
 	if !d.extension(tag) {
 		return nil
 	}
 	for range d.Size() {
-		ids = append(ids, GrantID(d.Int()))
+		ids = append(ids, lockcmd.GrantID(d.Int()))
 	}
 	return ids
 }
 
-func (d *decoder) quotaLimit() (q QuotaLimit) {
+func (d *decoder) quotaLimit() (q lockcmd.QuotaLimit) {
 	if d.extension(extQuota) {
-		q = QuotaLimit{QuotaScope(d.Uint()), Resource(d.Uint()), d.Uint()}
-		d.FailIf(q.Scope >= scopeCount || q.Resource == NoResource || q.Resource > ResourceMemory)
+		q = lockcmd.QuotaLimit{Scope: lockcmd.QuotaScope(d.Uint()), Resource: lockcmd.Resource(d.Uint()), Max: d.Uint()}
+		d.FailIf(q.Scope >= lockcmd.ScopeCount || q.Resource == lockcmd.NoResource || q.Resource > lockcmd.ResourceMemory)
 	}
 	return q
 }
 
-func (d *decoder) steps() []CycleStep {
-	steps := make([]CycleStep, d.Size())
+func (d *decoder) steps() []lockcmd.CycleStep {
+	steps := make([]lockcmd.CycleStep, d.Size())
 	for i := range steps {
-		steps[i] = CycleStep{SessionID(d.Uint()), d.Text(), d.Uint(), d.index(), d.Text(), d.mode()}
+		steps[i] = lockcmd.CycleStep{Session: lockcmd.SessionID(d.Uint()), Owner: d.Text(), Request: d.Uint(), Arrival: d.index(), Name: d.Text(), Mode: d.mode()}
 	}
 	return steps
 }
@@ -89,7 +94,7 @@ func (g *globals) decode(d *decoder) {
 	g.epoch = uint32(d.Uint())
 	g.tokenCounter = d.Uint()
 	g.sessionsOpened = d.Uint()
-	g.limits = Limits{uint32(d.Uint()), uint32(d.Uint()), uint32(d.Uint())}
+	g.limits = lockcmd.Limits{WaitersPerName: uint32(d.Uint()), GrantsPerSession: uint32(d.Uint()), SessionsPerPrincipal: uint32(d.Uint())}
 	g.version = uint32(d.Uint())
 	g.frontSeq = d.Int()
 	g.backSeq = d.Int()
@@ -100,16 +105,16 @@ func (g *globals) decode(d *decoder) {
 	}
 	g.decodeSharding(d)
 	if d.extension(extCapacity) {
-		g.capacity = Capacity{d.Uint(), d.Uint()}
+		g.capacity = lockcmd.Capacity{Bytes: d.Uint(), MinShare: d.Uint()}
 	}
 	if d.extension(extGraceCause) {
-		g.graceCause = GraceCause(d.Uint())
+		g.graceCause = lockcmd.GraceCause(d.Uint())
 	}
 	g.term.decode(d)
 }
 
 func (s *session) decode(d *decoder) {
-	s.id = SessionID(d.Uint())
+	s.id = lockcmd.SessionID(d.Uint())
 	s.principal = d.Text()
 	s.namespace = d.Text()
 	s.metadata = d.Text()
@@ -119,25 +124,25 @@ func (s *session) decode(d *decoder) {
 	s.openedAt = d.Int()
 	s.implicit = d.Bool()
 	s.floor = d.Uint()
-	s.ended = EndReason(d.Uint())
+	s.ended = lockcmd.EndReason(d.Uint())
 	s.detail = d.Text()
 	s.endedAt = d.Int()
 	s.endedSeq = d.Uint()
 }
 
 // decode returns the session ID, which the loader resolves after it has read all records.
-func (entry *dedupEntry) decode(d *decoder) SessionID {
-	sessionID := SessionID(d.Uint())
+func (entry *dedupEntry) decode(d *decoder) lockcmd.SessionID {
+	sessionID := lockcmd.SessionID(d.Uint())
 	entry.request = d.Uint()
 	entry.seq = d.Uint()
 	entry.digest = d.Uint()
 	entry.kind = dedupKind(d.Uint())
-	entry.outcome = Outcome(d.Uint())
-	entry.rejection = Rejection(d.Uint())
-	entry.grantID = GrantID(d.Int())
-	token := Token(d.Int())
+	entry.outcome = lockcmd.Outcome(d.Uint())
+	entry.rejection = lockcmd.Rejection(d.Uint())
+	entry.grantID = lockcmd.GrantID(d.Int())
+	token := lockcmd.Token(d.Int())
 	entry.firstIndex = d.Uint()
-	entry.ended = EndReason(d.Uint())
+	entry.ended = lockcmd.EndReason(d.Uint())
 	entry.setDetails(token, d.Text(), d.quotaLimit(), d.cause())
 	return sessionID
 }
@@ -148,18 +153,18 @@ type loadedGrant struct {
 	extras   grantExtras
 	holder   *session
 	ownerKey string
-	named    []Claim
+	named    []lockcmd.Claim
 }
 
-func (g *loadedGrant) decode(d *decoder) SessionID {
-	g.id = GrantID(d.Int())
+func (g *loadedGrant) decode(d *decoder) lockcmd.SessionID {
+	g.id = lockcmd.GrantID(d.Int())
 	extras := &g.extras
 	*extras = grantExtras{}
-	if token := Token(d.Int()); token != Token(g.id) {
+	if token := lockcmd.Token(d.Int()); token != lockcmd.Token(g.id) {
 		d.FailIf(token == 0)
 		extras.newToken = token
 	}
-	sessionID := SessionID(d.Uint())
+	sessionID := lockcmd.SessionID(d.Uint())
 	g.ownerKey = d.BorrowText()
 	g.named = g.named[:0]
 	for range d.Size() {
@@ -168,8 +173,8 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	g.depth = uint32(d.Uint())
 	extras.leaseEnd = d.Int()
 	g.grantedAt = d.Int()
-	g.ending = EndReason(d.Uint())
-	g.ended = EndReason(d.Uint())
+	g.ending = lockcmd.EndReason(d.Uint())
+	g.ended = lockcmd.EndReason(d.Uint())
 	extras.detail = d.Text()
 	extras.GrantOptions = d.grantOptions()
 	extras.nesting = d.nesting()
@@ -183,30 +188,30 @@ func (g *loadedGrant) decode(d *decoder) SessionID {
 	return sessionID
 }
 
-func (r *request) decode(d *decoder) SessionID {
+func (r *request) decode(d *decoder) lockcmd.SessionID {
 	r.arrival = d.index()
 	r.arrivedAt = d.Int()
-	sessionID := SessionID(d.Uint())
+	sessionID := lockcmd.SessionID(d.Uint())
 	r.id = d.Uint()
 	r.digest = d.Uint()
 	r.ownerKey = d.Text()
 	r.named = d.claims()
-	r.converts = GrantID(d.Int())
+	r.converts = lockcmd.GrantID(d.Int())
 	r.deadline = d.Int()
 	r.priority = int32(d.Int())
 	r.pureConversion = d.Bool()
-	r.onDeadlock = DeadlockAction(d.Uint())
+	r.onDeadlock = lockcmd.DeadlockAction(d.Uint())
 	r.noReentry = d.Bool()
 	r.predecessor = d.index()
 	r.starved = d.Bool()
 	if n := d.Size(); n > 0 {
-		r.overtakers = make([]Index, n)
+		r.overtakers = make([]lockcmd.Index, n)
 		for i := range r.overtakers {
 			r.overtakers[i] = d.index()
 		}
 	}
-	r.abortOutcome = Outcome(d.Uint())
-	r.ended = EndReason(d.Uint())
+	r.abortOutcome = lockcmd.Outcome(d.Uint())
+	r.ended = lockcmd.EndReason(d.Uint())
 	r.detail = d.Text()
 	r.GrantOptions = d.grantOptions()
 	r.nesting = d.nesting()
@@ -226,7 +231,7 @@ func (r *request) decode(d *decoder) SessionID {
 }
 
 func (ts *tombstone) decode(d *decoder) {
-	ts.grant = GrantID(d.Int())
+	ts.grant = lockcmd.GrantID(d.Int())
 	ts.namespace = d.Text()
 	ts.claims = d.claims()
 	ts.deadline = d.Int()
@@ -244,7 +249,7 @@ func (n *nonce) decode(d *decoder) {
 	n.principal = d.Text()
 	n.namespace = d.Text()
 	n.nonce = d.Text()
-	n.session = SessionID(d.Uint())
+	n.session = lockcmd.SessionID(d.Uint())
 	n.digest = d.Uint()
 	n.cancelIndex = d.Uint()
 	n.expiresAt = d.Int()
@@ -254,9 +259,9 @@ func (item *backlogItem) decode(d *decoder) {
 	item.seq = d.Int()
 	item.kind = backlogKind(d.Uint())
 	d.FailIf(item.kind < itemEndSession || item.kind > itemDropTombstones)
-	item.sessionID = SessionID(d.Uint())
+	item.sessionID = lockcmd.SessionID(d.Uint())
 	item.arrival = d.index()
-	item.grant = GrantID(d.Int())
+	item.grant = lockcmd.GrantID(d.Int())
 	item.namespace = d.Text()
 	item.announced = d.Bool()
 	item.done = d.Bool()

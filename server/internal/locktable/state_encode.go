@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // The canonical encoding of entities, used for both the state hash and snapshots. A record starts
@@ -34,8 +35,8 @@ const (
 // encoder appends the table's types to a record.
 type encoder struct{ codec.Encoder }
 
-func (e *encoder) kind(k recordKind) { e.Byte(byte(k)) }
-func (e *encoder) index(i Index)     { e.Uint(i.Entry); e.Uint(uint64(i.Offset)) }
+func (e *encoder) kind(k recordKind)     { e.Byte(byte(k)) }
+func (e *encoder) index(i lockcmd.Index) { e.Uint(i.Entry); e.Uint(uint64(i.Offset)) }
 
 func encodeList[T any](e *encoder, list []T, encode func(*encoder, T)) {
 	e.Uint(uint64(len(list)))
@@ -51,7 +52,7 @@ func (e *encoder) strings(list []string) {
 	}
 }
 
-func (e *encoder) claims(claims []Claim) {
+func (e *encoder) claims(claims []lockcmd.Claim) {
 	e.Uint(uint64(len(claims)))
 	for _, c := range claims {
 		e.claim(c)
@@ -61,7 +62,7 @@ func (e *encoder) claims(claims []Claim) {
 // encodedPermits takes the place of the mode in a claim for permits, whose mode is always IX.
 const encodedPermits = 0x40
 
-func (e *encoder) claim(c Claim) {
+func (e *encoder) claim(c lockcmd.Claim) {
 	e.Text(c.Name)
 	if c.Permits == 0 && c.Take == 0 {
 		e.Uint(uint64(c.Mode))
@@ -79,7 +80,7 @@ func (e *encoder) nesting(n nesting) {
 	}
 }
 
-func (e *encoder) grantIDs(tag extensionTag, ids []GrantID) {
+func (e *encoder) grantIDs(tag extensionTag, ids []lockcmd.GrantID) {
 	if !e.extension(tag, len(ids) > 0) {
 		return
 	}
@@ -99,7 +100,7 @@ func (e *encoder) namedClaims(g *grant) {
 	for n := g.holds; n != 0; {
 		h := t.holds.At(n)
 		n = h.next
-		if h.named != None {
+		if h.named != lockcmd.None {
 			count++
 		}
 	}
@@ -107,13 +108,13 @@ func (e *encoder) namedClaims(g *grant) {
 	for n := g.holds; n != 0; {
 		h := t.holds.At(n)
 		n = h.next
-		if h.named != None {
+		if h.named != lockcmd.None {
 			e.claim(t.lockOf(h).claimOf(g, h.named))
 		}
 	}
 }
 
-func (e *encoder) steps(steps []CycleStep) {
+func (e *encoder) steps(steps []lockcmd.CycleStep) {
 	e.Uint(uint64(len(steps)))
 	for _, s := range steps {
 		e.Uint(uint64(s.Session))
@@ -146,11 +147,11 @@ func (g *globals) encode(to []byte) []byte {
 		e.Int(g.graceEnd)
 	}
 	g.encodeSharding(&e)
-	if e.extension(extCapacity, g.capacity != Capacity{}) {
+	if e.extension(extCapacity, g.capacity != lockcmd.Capacity{}) {
 		e.Uint(g.capacity.Bytes)
 		e.Uint(g.capacity.MinShare)
 	}
-	if e.extension(extGraceCause, g.graceCause != NoGrace) {
+	if e.extension(extGraceCause, g.graceCause != lockcmd.NoGrace) {
 		e.Uint(uint64(g.graceCause))
 	}
 	g.term.encode(&e)
@@ -192,7 +193,7 @@ func (entry *dedupEntry) encode(to []byte) []byte {
 	e.Uint(entry.firstIndex)
 	e.Uint(uint64(entry.ended))
 	e.Text(entry.detail())
-	if quota := entry.quota(); e.extension(extQuota, quota != QuotaLimit{}) {
+	if quota := entry.quota(); e.extension(extQuota, quota != lockcmd.QuotaLimit{}) {
 		e.Uint(uint64(quota.Scope))
 		e.Uint(uint64(quota.Resource))
 		e.Uint(quota.Max)

@@ -1,6 +1,10 @@
 package locktable
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // Extensions let the replicated state gain fields without breaking upgrades (HF-10.7).
 //
@@ -18,7 +22,7 @@ import "fmt"
 //  1. Append a tag below.
 //  2. Write and read it after the record's fixed fields, at the same point in encode and decode.
 //     Do not reorder existing extensions.
-//  3. Increase MaxSemanticsVersion and keep the field zero under older versions, usually by
+//  3. Increase lockcmd.MaxSemanticsVersion and keep the field zero under older versions, usually by
 //     returning the new version from Command.MinVersion when the command sets the field.
 //  4. Set the field in a new golden log. The golden files may only gain lines; see
 //     docs/design/adding-a-command.md.
@@ -79,9 +83,9 @@ func (d *decoder) extension(tag extensionTag) bool { return d.Accept(byte(tag)) 
 func (d *decoder) end(record string) error {
 	switch rest := d.Rest(); {
 	case rest != "" && !d.Failed() && extensionTag(rest[0]) >= firstUnknownTag:
-		return fmt.Errorf("%w: unknown extension %d in a record of kind %d", ErrUnsupportedVersion, rest[0], record[0])
+		return fmt.Errorf("%w: unknown extension %d in a record of kind %d", lockcmd.ErrUnsupportedVersion, rest[0], record[0])
 	case !d.Done():
-		return fmt.Errorf("%w: malformed record of kind %d", ErrCorrupt, record[0])
+		return fmt.Errorf("%w: malformed record of kind %d", lockcmd.ErrCorrupt, record[0])
 	}
 	return nil
 }

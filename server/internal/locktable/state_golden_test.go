@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var recordNames = map[recordKind]string{
@@ -117,9 +118,9 @@ func TestGoldenSnapshot(t *testing.T) {
 		table := log.replay(t)
 		replayed[table.SemanticsVersion()] += fmt.Sprintf("# %s\n%s", log.name, formatGolden(t, table))
 	}
-	compareGolden(t, snapshotsPath, replayed[initialVersion])
-	compareGolden(t, snapshotsPathV2, replayed[version2])
-	compareGolden(t, snapshotsPathV3, replayed[version3])
+	compareGolden(t, snapshotsPath, replayed[lockcmd.InitialVersion])
+	compareGolden(t, snapshotsPathV2, replayed[lockcmd.Version2])
+	compareGolden(t, snapshotsPathV3, replayed[lockcmd.Version3])
 	for _, want := range goldenSnapshots(t) {
 		restored, err := restoreRecords(parseGolden(t, want))
 		if err != nil {
@@ -176,7 +177,7 @@ func isTagAt(records [][]byte, record []byte, i int) bool {
 func TestRestoreRejectsNewerSnapshots(t *testing.T) {
 	check := func(name string, records [][]byte) {
 		t.Helper()
-		if _, err := restoreRecords(records); !errors.Is(err, ErrUnsupportedVersion) || errors.Is(err, ErrCorrupt) {
+		if _, err := restoreRecords(records); !errors.Is(err, lockcmd.ErrUnsupportedVersion) || errors.Is(err, lockcmd.ErrCorrupt) {
 			t.Errorf("%s: got %v, want ErrUnsupportedVersion", name, err)
 		}
 	}
@@ -190,6 +191,6 @@ func TestRestoreRejectsNewerSnapshots(t *testing.T) {
 		}
 	}
 	check("unknown record kind", append(recordsOf(t, table), []byte{200}))
-	table.globals.version = MaxSemanticsVersion + 1
+	table.globals.version = lockcmd.MaxSemanticsVersion + 1
 	check("unknown semantics version", recordsOf(t, table))
 }

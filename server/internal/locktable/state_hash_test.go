@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"unsafe"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // derivedFields lists the fields that are rebuilt on restore. All other fields must be encoded.
@@ -29,9 +31,9 @@ var derivedFields = map[string][]string{
 // HF-10.5: changing any replicated field changes the record, and therefore the hash.
 func TestHashCoversEveryField(t *testing.T) {
 	for _, e := range []entity{
-		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{cause: &Cause{}}},
-		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{operatorDeadline: operatorDeadline{notice: &ReleaseNotice{}}}},
-		&request{session: &session{}, cause: &Cause{}, inherited: operatorDeadline{notice: &ReleaseNotice{}}},
+		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{cause: &lockcmd.Cause{}}},
+		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{operatorDeadline: operatorDeadline{notice: &lockcmd.ReleaseNotice{}}}},
+		&request{session: &session{}, cause: &lockcmd.Cause{}, inherited: operatorDeadline{notice: &lockcmd.ReleaseNotice{}}},
 		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{}, &storedPolicy{}, &storedToken{}, &frozenPrefix{},
 		&storedPlacement{}, &storedDirectoryRecord{},
 	} {
@@ -61,20 +63,20 @@ func TestHashCoversEveryField(t *testing.T) {
 
 // HF-10.5: a grant's claims are stored in its holds, which TestHashCoversEveryField does not reach.
 func TestHashCoversClaims(t *testing.T) {
-	hash := func(claims ...Claim) uint64 {
+	hash := func(claims ...lockcmd.Claim) uint64 {
 		table := New()
-		table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
-			&OpenSession{Namespace: DefaultNamespace, TTL: 60_000},
-			&Acquire{Caller: Caller{Session: 1}, Claims: claims},
+		table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: []lockcmd.Command{
+			&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 60_000},
+			&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: claims},
 		}})
 		return table.Hash()
 	}
 	seen := map[uint64]int{}
-	for i, claims := range [][]Claim{
-		{{Name: "a/b", Mode: S}}, {{Name: "a/b", Mode: X}}, {{Name: "a/c", Mode: S}},
-		{{Name: "a/b", Mode: S}, {Name: "a", Mode: S}},
-		{{Name: "a/b", Mode: S}, {Name: "a", Mode: IS}},
-		{{Name: "a/b", Mode: S}, {Name: "a", Mode: IX}},
+	for i, claims := range [][]lockcmd.Claim{
+		{{Name: "a/b", Mode: lockcmd.S}}, {{Name: "a/b", Mode: lockcmd.X}}, {{Name: "a/c", Mode: lockcmd.S}},
+		{{Name: "a/b", Mode: lockcmd.S}, {Name: "a", Mode: lockcmd.S}},
+		{{Name: "a/b", Mode: lockcmd.S}, {Name: "a", Mode: lockcmd.IS}},
+		{{Name: "a/b", Mode: lockcmd.S}, {Name: "a", Mode: lockcmd.IX}},
 	} {
 		if other, same := seen[hash(claims...)]; same {
 			t.Errorf("claims %d and %d have the same hash", other, i)
@@ -127,10 +129,10 @@ func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 			return []leaf{{path, func() { p.id++ }}}
 		case *owner:
 			return []leaf{{path + ".session", func() { p.session.id++ }}, {path + ".key", func() { p.key += "x" }}}
-		case *ReleaseNotice, *dedupDetails, *Cause:
+		case *lockcmd.ReleaseNotice, *dedupDetails, *lockcmd.Cause:
 			return leaves(t, v.Elem(), path)
-		case *Declaration:
-			v.Set(reflect.ValueOf(&Declaration{}))
+		case *lockcmd.Declaration:
+			v.Set(reflect.ValueOf(&lockcmd.Declaration{}))
 			return leaves(t, v.Elem(), path)
 		case *grantExtras:
 			var all []leaf

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // layoutSubjects returns an empty entity of each record kind, and an empty command of each kind that has a digest.
@@ -17,7 +19,7 @@ func layoutSubjects() []any {
 		&globals{}, &session{}, &dedupEntry{session: &session{}}, &grant{owner: &owner{session: &session{}}, grantExtras: &grantExtras{}},
 		&request{session: &session{}}, &tombstone{}, &nonce{}, &backlogItem{}, &deadlockReport{}, &storedPolicy{}, &storedToken{},
 		&frozenPrefix{}, &storedPlacement{}, &storedDirectoryRecord{},
-		&OpenSession{}, &Acquire{}, &Release{}, &Convert{}, &Renew{},
+		&lockcmd.OpenSession{}, &lockcmd.Acquire{}, &lockcmd.Release{}, &lockcmd.Convert{}, &lockcmd.Renew{},
 	}
 }
 
@@ -49,7 +51,7 @@ func TestGoldenLayout(t *testing.T) {
 				e.Encoder = record.encode(nil)
 				kinds[recordKind(e.Encoder[0])] = true
 			} else {
-				subject.(deduplicated).encodeDigest(&e)
+				e.digestInput(subject.(lockcmd.Command))
 			}
 			got := &gotV3
 			if slices.Contains(listedV1, field) {

@@ -3,6 +3,7 @@ package locktable
 import (
 	"fmt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -120,7 +121,7 @@ func (l *loader) loadPolicy(record string) error {
 	}
 	compiled, err := policy.Compile(stored.document)
 	if err != nil {
-		return fmt.Errorf("%w: invalid policy: %w", ErrCorrupt, err)
+		return fmt.Errorf("%w: invalid policy: %w", lockcmd.ErrCorrupt, err)
 	}
 	l.t.installPolicy(compiled, &stored)
 	return nil

@@ -2,7 +2,6 @@ package locktable
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -12,30 +11,30 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-// ErrCorrupt is returned by Restore for a truncated, malformed or inconsistent snapshot.
-var ErrCorrupt = errors.New("corrupt lock table snapshot")
-
-// Restore builds a table from the output of a Snapshot. Its errors wrap ErrCorrupt or
-// ErrUnsupportedVersion. It checks only the structure, so the caller should also compare the
+// Restore builds a table from the output of a Snapshot. Its errors wrap lockcmd.ErrCorrupt or
+// lockcmd.ErrUnsupportedVersion. It checks only the structure, so the caller should also compare the
 // table's Hash with that of the snapshot.
-func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(DefaultTuning, from) }
+func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(lockcmd.DefaultTuning, from) }
 
 // RestoreWithTuning is like Restore with custom tuning. It is intended for tests.
-func RestoreWithTuning(tuning Tuning, from io.Reader) (*Table, error) {
+func RestoreWithTuning(tuning lockcmd.Tuning, from io.Reader) (*Table, error) {
 	return restore(tuning, from, false)
 }
 
 // RestoreStored is like RestoreWithTuning, and also recognizes a snapshot of semantics version 0.
-func RestoreStored(tuning Tuning, from io.Reader) (*Table, error) { return restore(tuning, from, true) }
+func RestoreStored(tuning lockcmd.Tuning, from io.Reader) (*Table, error) {
+	return restore(tuning, from, true)
+}
 
-func restore(tuning Tuning, from io.Reader, mayBeV0 bool) (*Table, error) {
-	l := loader{t: newTable(tuning), mayBeV0: mayBeV0, dedup: map[SessionID][]dedupRef{}, sessionOf: map[*request]SessionID{}}
+func restore(tuning lockcmd.Tuning, from io.Reader, mayBeV0 bool) (*Table, error) {
+	l := loader{t: newTable(tuning), mayBeV0: mayBeV0, dedup: map[lockcmd.SessionID][]dedupRef{}, sessionOf: map[*request]lockcmd.SessionID{}}
 	l.t.restoring = true
 	for record, err := range codec.ReadRecords(from) {
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+			return nil, fmt.Errorf("%w: %w", lockcmd.ErrCorrupt, err)
 		}
 		if err := l.load(record); err != nil {
 			return nil, err
@@ -59,14 +58,14 @@ type loader struct {
 	t          *Table
 	hasGlobals bool
 	sessions   []*session
-	dedup      map[SessionID][]dedupRef
+	dedup      map[lockcmd.SessionID][]dedupRef
 	grants     slab.Slab[uint32, string] // raw records, decoded later in ID order
 	requests   []*request
 	tombstones []*tombstone
 	nonces     []*nonce
 	backlog    []*backlogItem
 	reports    []*deadlockReport
-	sessionOf  map[*request]SessionID
+	sessionOf  map[*request]lockcmd.SessionID
 
 	mayBeV0       bool     // until the globals have told
 	beforeGlobals []string // records whose encoding depends on that
@@ -84,9 +83,9 @@ func (l *loader) load(record string) error {
 		l.hasGlobals = true
 		l.t.globals.decode(d)
 		l.detectV0(d)
-		if version := l.t.globals.version; version > MaxSemanticsVersion {
+		if version := l.t.globals.version; version > lockcmd.MaxSemanticsVersion {
 			return fmt.Errorf("%w: semantics version %d, but this build supports up to %d",
-				ErrUnsupportedVersion, version, MaxSemanticsVersion)
+				lockcmd.ErrUnsupportedVersion, version, lockcmd.MaxSemanticsVersion)
 		}
 		l.t.store.add(&l.t.globals)
 		l.t.publishSharding()
@@ -138,7 +137,7 @@ func (l *loader) load(record string) error {
 	case firstUnknownRecord:
 		fallthrough
 	default:
-		return fmt.Errorf("%w: unknown record kind %d", ErrUnsupportedVersion, record[0])
+		return fmt.Errorf("%w: unknown record kind %d", lockcmd.ErrUnsupportedVersion, record[0])
 	}
 	return d.end(record)
 }
@@ -165,10 +164,10 @@ func (l *loader) grantsByID() iter.Seq[string] {
 }
 
 // build links the entities in their original order and rebuilds the derived state. It returns
-// ErrCorrupt for a dangling reference.
+// lockcmd.ErrCorrupt for a dangling reference.
 func (l *loader) build() error {
 	if !l.hasGlobals {
-		return fmt.Errorf("%w: globals record is missing", ErrCorrupt)
+		return fmt.Errorf("%w: globals record is missing", lockcmd.ErrCorrupt)
 	}
 	t := l.t
 	sort.Slice(l.sessions, func(i, j int) bool { return l.sessions[i].id < l.sessions[j].id })
@@ -241,14 +240,14 @@ func (t *Table) buildNameIndexes() {
 }
 
 func (l *loader) missing(what string, id any) error {
-	return fmt.Errorf("%w: %s %v is missing", ErrCorrupt, what, id)
+	return fmt.Errorf("%w: %s %v is missing", lockcmd.ErrCorrupt, what, id)
 }
 
 // buildGrants restores all grants. It returns the ended ones, which only deduplication entries
 // refer to.
-func (l *loader) buildGrants() (endedGrants map[GrantID]*grant, err error) {
+func (l *loader) buildGrants() (endedGrants map[lockcmd.GrantID]*grant, err error) {
 	t := l.t
-	endedGrants = map[GrantID]*grant{}
+	endedGrants = map[lockcmd.GrantID]*grant{}
 	t.grantIndex.Reserve(l.grants.Len())
 	t.lockIndex.Reserve(l.grants.Len()) // roughly one lock per grant
 	var g loadedGrant
@@ -282,9 +281,9 @@ func (l *loader) decodeGrant(g *loadedGrant, record string) error {
 }
 
 // linkGrant attaches a grant to its owner and locks, or adds it to endedGrants.
-func (l *loader) linkGrant(g *loadedGrant, endedGrants map[GrantID]*grant) {
+func (l *loader) linkGrant(g *loadedGrant, endedGrants map[lockcmd.GrantID]*grant) {
 	t, s := l.t, g.holder
-	if g.ended != NotEnded {
+	if g.ended != lockcmd.NotEnded {
 		g.owner = s.newOwner(g.ownerKey)
 		endedGrants[g.id] = g.grant
 		s.tenant.chargeBytes(g.bytes())
@@ -293,7 +292,7 @@ func (l *loader) linkGrant(g *loadedGrant, endedGrants map[GrantID]*grant) {
 	g.owner = s.ensureOwner(g.ownerKey)
 	claims := t.expandClaims(g.named)
 	t.attachGrant(g.grant, g.named, claims, s.ns.findAll(claims))
-	if g.ending != NotEnded {
+	if g.ending != lockcmd.NotEnded {
 		for h := range g.eachHold() {
 			t.setHold(h, h.mode, true)
 		}
@@ -303,8 +302,8 @@ func (l *loader) linkGrant(g *loadedGrant, endedGrants map[GrantID]*grant) {
 // buildRequests attaches the requests and rebuilds each wait order from their predecessor fields.
 func (l *loader) buildRequests() error {
 	t := l.t
-	sort.Slice(l.requests, func(i, j int) bool { return l.requests[i].arrival.before(l.requests[j].arrival) })
-	behind := map[*namespace]map[Index]*request{}
+	sort.Slice(l.requests, func(i, j int) bool { return l.requests[i].arrival.Before(l.requests[j].arrival) })
+	behind := map[*namespace]map[lockcmd.Index]*request{}
 	for _, r := range l.requests {
 		s := t.sessions[l.sessionOf[r]]
 		if s == nil {
@@ -316,7 +315,7 @@ func (l *loader) buildRequests() error {
 		if r.grant != nil && len(r.named) == 1 {
 			// A cancelled conversion is finished together with its grant. Conversions that were aborted for
 			// other reasons do not need pendingConvert.
-			if r.isQueued() || r.abortOutcome == Cancelled {
+			if r.isQueued() || r.abortOutcome == lockcmd.Cancelled {
 				r.grant.mutableExtras().pendingConvert = r
 			}
 			claims = r.grant.upgradeClaims(r.named[0])
@@ -325,12 +324,12 @@ func (l *loader) buildRequests() error {
 		}
 		if r.isQueued() {
 			if len(claims) == 0 {
-				return fmt.Errorf("%w: waiter %s has no claims", ErrCorrupt, r.arrival)
+				return fmt.Errorf("%w: waiter %s has no claims", lockcmd.ErrCorrupt, r.arrival)
 			}
 			r.owner = s.ensureOwner(r.ownerKey)
 			r.initEntries(claims, r.ns.findAll(claims))
 			if behind[r.ns] == nil {
-				behind[r.ns] = map[Index]*request{}
+				behind[r.ns] = map[lockcmd.Index]*request{}
 			}
 			behind[r.ns][r.predecessor] = r
 		}
@@ -339,7 +338,7 @@ func (l *loader) buildRequests() error {
 	}
 	for _, ns := range t.namespacesByName() {
 		var at *request
-		for pos := (Index{}); len(behind[ns]) > 0; pos = at.arrival {
+		for pos := (lockcmd.Index{}); len(behind[ns]) > 0; pos = at.arrival {
 			r := behind[ns][pos]
 			if r == nil {
 				return l.missing("successor of waiter", pos)
@@ -356,7 +355,7 @@ func (l *loader) buildRequests() error {
 }
 
 // buildDedup attaches the deduplication entries. It works session by session for memory locality.
-func (l *loader) buildDedup(endedGrants map[GrantID]*grant) error {
+func (l *loader) buildDedup(endedGrants map[lockcmd.GrantID]*grant) error {
 	t := l.t
 	for _, id := range slices.Sorted(maps.Keys(l.dedup)) {
 		s, entries := t.sessions[id], l.dedup[id]
@@ -400,7 +399,7 @@ func (l *loader) buildNonces() {
 
 func (l *loader) buildBacklog() error {
 	t := l.t
-	waits := map[Index]*request{}
+	waits := map[lockcmd.Index]*request{}
 	for _, r := range l.requests {
 		waits[r.arrival] = r
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Keeping all grant records until the end of a restore could double peak memory, and prevent a
@@ -19,7 +20,7 @@ func TestRestoreFreesConsumedRecords(t *testing.T) {
 		record := binary.AppendVarint([]byte{byte(recordGrant)}, int64(i*7919%grants)) // shuffled IDs
 		data = append(binary.AppendUvarint(data, size), append(record, make([]byte, size-len(record))...)...)
 	}
-	l := loader{t: newTable(DefaultTuning)}
+	l := loader{t: newTable(lockcmd.DefaultTuning)}
 	for record, err := range codec.ReadRecords(bytes.NewReader(append(data, 0))) {
 		if err != nil || l.load(record) != nil {
 			t.Fatal("cannot load record: ", err)
@@ -42,11 +43,11 @@ func TestRestoreFreesConsumedRecords(t *testing.T) {
 
 func TestRestoreRejectsWaiterWithoutClaims(t *testing.T) {
 	f := newFixture(2)
-	f.mustApply(t, f.acquireIn(S, 1, "", "a"), Granted)
-	grant := f.mustApply(t, f.acquireIn(S, 2, "", "a"), Granted).Grant.ID
-	f.mustApply(t, &Convert{Caller: f.caller(2, 1000), Grant: grant, Mode: X, WaitLimit: day}, Queued)
-	f.sessions[2].waits.First.named[0].Mode = S
-	if _, err := Restore(bytes.NewReader(f.snapshotBytes())); !errors.Is(err, ErrCorrupt) {
+	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "", "a"), lockcmd.Granted)
+	grant := f.mustApply(t, f.acquireIn(lockcmd.S, 2, "", "a"), lockcmd.Granted).Grant.ID
+	f.mustApply(t, &lockcmd.Convert{Caller: f.caller(2, 1000), Grant: grant, Mode: lockcmd.X, WaitLimit: day}, lockcmd.Queued)
+	f.sessions[2].waits.First.named[0].Mode = lockcmd.S
+	if _, err := Restore(bytes.NewReader(f.snapshotBytes())); !errors.Is(err, lockcmd.ErrCorrupt) {
 		t.Errorf("restoring an upgrade to the mode already held returned %v, want ErrCorrupt", err)
 	}
 }
@@ -72,11 +73,11 @@ func TestRestoreKeepsAllGrants(t *testing.T) {
 // may panic.
 func TestRestoreDetectsCorruption(t *testing.T) {
 	table := New()
-	table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
-		&Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: DefaultNamespace, TTL: 60_000},
-		&Acquire{Caller: Caller{Session: 1, Request: 1}, Claims: []Claim{{Name: "a/b", Mode: X}}, GrantOptions: GrantOptions{Lease: 5000}},
-		&OpenSession{Namespace: DefaultNamespace, TTL: 60_000},
-		&Acquire{Caller: Caller{Session: 2, Request: 1}, Claims: []Claim{{Name: "a", Mode: S}}, WaitLimit: 5000},
+	table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: []lockcmd.Command{
+		&lockcmd.Bootstrap{ClusterID: "c"}, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 60_000},
+		&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1, Request: 1}, Claims: []lockcmd.Claim{{Name: "a/b", Mode: lockcmd.X}}, GrantOptions: lockcmd.GrantOptions{Lease: 5000}},
+		&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 60_000},
+		&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 2, Request: 1}, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.S}}, WaitLimit: 5000},
 	}})
 	data := table.snapshotBytes()
 	for cut := range data {

@@ -1,14 +1,16 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // This file declares and encodes the state of a sharded cluster.
 
-// storedPlacement is shared with AdmissionState, so it is replaced instead of modified.
+// storedPlacement is the entity of a placement. It is replaced instead of modified.
 type storedPlacement struct {
 	entityHeader
-	Placement
+	lockcmd.Placement
 	arrivedAt uint64 // see AdmissionState.ArrivedAt
 
-	// The progress of ImportTombstones. The next placement resets it.
+	// The progress of lockcmd.ImportTombstones. The next placement resets it.
 	importGeneration uint64
 	importedPages    uint32
 }
@@ -27,18 +29,18 @@ func (p *storedPlacement) encode(to []byte) []byte {
 }
 
 func (d *decoder) placement() *storedPlacement {
-	p := &storedPlacement{Placement: Placement{d.Text(), d.Uint(), PlacementState(d.Uint()), d.Text()}, arrivedAt: d.Uint()}
+	p := &storedPlacement{Placement: lockcmd.Placement{Namespace: d.Text(), Generation: d.Uint(), State: lockcmd.PlacementState(d.Uint()), Home: d.Text()}, arrivedAt: d.Uint()}
 	if d.v0 {
-		p.State = p.State.swapV0()
+		p.State = swapStateV0(p.State)
 	} else {
 		p.importGeneration, p.importedPages = d.Uint(), uint32(d.Uint())
 	}
-	d.FailIf(p.State > Away)
+	d.FailIf(p.State > lockcmd.Away)
 	return p
 }
 
 func (g *globals) encodeSharding(e *encoder) {
-	if s := g.sharding; e.extension(extSharding, s != Sharding{} || g.directoryRevision != 0 || g.apiTokenVersion != 0) {
+	if s := g.sharding; e.extension(extSharding, s != lockcmd.Sharding{} || g.directoryRevision != 0 || g.apiTokenVersion != 0) {
 		e.Text(s.Name)
 		e.Bool(s.IsDirectory)
 		e.Text(s.DirectoryID)
@@ -51,7 +53,7 @@ func (g *globals) encodeSharding(e *encoder) {
 
 func (g *globals) decodeSharding(d *decoder) {
 	if d.extension(extSharding) {
-		g.sharding = Sharding{d.Text(), d.Bool(), d.Text(), uint32(d.Uint()), d.Bool()}
+		g.sharding = lockcmd.Sharding{Name: d.Text(), IsDirectory: d.Bool(), DirectoryID: d.Text(), DirectoryEpoch: uint32(d.Uint()), Reconciled: d.Bool()}
 		g.directoryRevision, g.apiTokenVersion = d.Uint(), d.Uint()
 	}
 }

@@ -1,13 +1,9 @@
 package locktable
 
 import (
-	"errors"
-
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
-
-// ErrSnapshotClosed is returned when a snapshot is read after it was closed or superseded.
-var ErrSnapshotClosed = errors.New("snapshot was closed or superseded by a newer one")
 
 // Snapshot is a copy-on-write image of the table that is read in small chunks, so Apply can
 // continue between them (HF-10.1). When Apply modifies or deletes an entity that has not been read
@@ -31,7 +27,7 @@ const (
 )
 
 // Snapshot starts a snapshot in constant time. A table has one open snapshot at most: reading an
-// earlier one now returns ErrSnapshotClosed.
+// earlier one now returns lockcmd.ErrSnapshotClosed.
 func (t *Table) Snapshot() *Snapshot {
 	t.store.snapshotGen++
 	s := &Snapshot{store: &t.store, hash: t.store.hash, dirtyEnd: t.store.dirty.endSeq()}
@@ -40,10 +36,10 @@ func (t *Table) Snapshot() *Snapshot {
 }
 
 // Hash computes the snapshot's state hash incrementally. Call it until more is false, and before
-// the first call to Next. It returns ErrSnapshotClosed if the snapshot was closed or superseded.
+// the first call to Next. It returns lockcmd.ErrSnapshotClosed if the snapshot was closed or superseded.
 func (s *Snapshot) Hash() (hash uint64, more bool, err error) {
 	if s.store.snapshot != s {
-		return 0, false, ErrSnapshotClosed
+		return 0, false, lockcmd.ErrSnapshotClosed
 	}
 	q := &s.store.dirty
 	for n := 0; int32(s.dirtyEnd-q.headSeq()) > 0; n++ {
@@ -58,11 +54,11 @@ func (s *Snapshot) Hash() (hash uint64, more bool, err error) {
 }
 
 // Next appends the next chunk to dst and may take ownership of an empty dst. After the last chunk,
-// more is false and the snapshot is closed. It returns ErrSnapshotClosed if the snapshot was
+// more is false and the snapshot is closed. It returns lockcmd.ErrSnapshotClosed if the snapshot was
 // already closed or was superseded.
 func (s *Snapshot) Next(dst []byte) (out []byte, more bool, err error) {
 	if s.store.snapshot != s {
-		return dst, false, ErrSnapshotClosed
+		return dst, false, lockcmd.ErrSnapshotClosed
 	}
 	if len(dst) == 0 { // swap buffers instead of copying megabytes while Apply waits
 		dst, s.preimages = s.preimages, dst

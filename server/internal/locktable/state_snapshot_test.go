@@ -5,26 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A snapshot contains the state at its start, even if batches are applied between its chunks.
 func TestSnapshotIsIsolatedFromApply(t *testing.T) {
 	table := New()
 	index := uint64(0)
-	apply := func(commands ...Command) Effects {
+	apply := func(commands ...lockcmd.Command) lockcmd.Effects {
 		index++
-		return table.Apply(Batch{Index: index, Stamp: Millis(index), Version: 1, Commands: commands})
+		return table.Apply(lockcmd.Batch{Index: index, Stamp: lockcmd.Millis(index), Version: 1, Commands: commands})
 	}
-	apply(&Bootstrap{ClusterID: "c"})
+	apply(&lockcmd.Bootstrap{ClusterID: "c"})
 	for range 10 {
-		apply(&OpenSession{Namespace: DefaultNamespace, TTL: 3_600_000})
+		apply(&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 3_600_000})
 	}
-	var grants []GrantID
+	var grants []lockcmd.GrantID
 	for i := range 3 * snapshotChunk {
-		e := apply(&Acquire{
-			Caller:       Caller{Session: SessionID(i%10 + 1), Request: uint64(i/10 + 1)},
-			Claims:       []Claim{{Name: fmt.Sprintf("a/%d", i), Mode: X}},
-			GrantOptions: GrantOptions{LockDelay: 1000},
+		e := apply(&lockcmd.Acquire{
+			Caller:       lockcmd.Caller{Session: lockcmd.SessionID(i%10 + 1), Request: uint64(i/10 + 1)},
+			Claims:       []lockcmd.Claim{{Name: fmt.Sprintf("a/%d", i), Mode: lockcmd.X}},
+			GrantOptions: lockcmd.GrantOptions{LockDelay: 1000},
 		})
 		grants = append(grants, e.Results[0].Grant.ID)
 	}
@@ -47,11 +49,11 @@ func TestSnapshotIsIsolatedFromApply(t *testing.T) {
 			t.Fatal(err)
 		}
 		apply(
-			&Release{Caller: Caller{Session: SessionID(i%10 + 1)}, Grant: grants[i]},
-			&RevokeGrant{Grant: grants[len(grants)-1-i]},
-			&OpenSession{Namespace: "other", TTL: 5000},
-			&Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{Name: fmt.Sprintf("b/%d", i), Mode: S}}},
-			&CloseSession{Session: SessionID(10 - i%3)},
+			&lockcmd.Release{Caller: lockcmd.Caller{Session: lockcmd.SessionID(i%10 + 1)}, Grant: grants[i]},
+			&lockcmd.RevokeGrant{Grant: grants[len(grants)-1-i]},
+			&lockcmd.OpenSession{Namespace: "other", TTL: 5000},
+			&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: fmt.Sprintf("b/%d", i), Mode: lockcmd.S}}},
+			&lockcmd.CloseSession{Session: lockcmd.SessionID(10 - i%3)},
 		)
 		if i == 1 {
 			table.Hash() // flush the dirty queue while the snapshot is hashing
@@ -86,10 +88,10 @@ func TestSupersededSnapshotReturnsError(t *testing.T) {
 		t.Fatalf("first chunk: more = %v, err = %v", more, err)
 	}
 	second := f.Snapshot()
-	if _, _, err := first.Next(nil); !errors.Is(err, ErrSnapshotClosed) {
+	if _, _, err := first.Next(nil); !errors.Is(err, lockcmd.ErrSnapshotClosed) {
 		t.Errorf("Next returned %v, want ErrSnapshotClosed", err)
 	}
-	if _, _, err := first.Hash(); !errors.Is(err, ErrSnapshotClosed) {
+	if _, _, err := first.Hash(); !errors.Is(err, lockcmd.ErrSnapshotClosed) {
 		t.Errorf("Hash returned %v, want ErrSnapshotClosed", err)
 	}
 	first.Close() // must not close the second snapshot

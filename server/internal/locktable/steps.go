@@ -3,6 +3,7 @@ package locktable
 import (
 	"math"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -167,20 +168,20 @@ func (t *Table) backlogWork(f func()) {
 }
 
 // execute applies a command and charges its sender, unless that has used up its allowance.
-func (t *Table) execute(c Command) {
+func (t *Table) execute(c lockcmd.Command) {
 	a := &t.allowed
 	if principal, _ := c.Sender(); principal != a.principal {
 		a.byPrincipal[a.principal] = a.used
 		a.principal, a.used = principal, a.byPrincipal[principal]
 	}
 	if t.isThrottled() && t.mayThrottle(c) {
-		t.reject(Throttled)
+		t.reject(lockcmd.Throttled)
 		return
 	}
 	start := t.meter.steps
 	t.meter.add(commandSteps + c.Size()/32)
 	t.startSearch()
-	c.apply(t)
+	t.dispatch(c)
 	used := min(a.used+t.meter.steps-start, a.limit)
 	a.commands += used - a.used
 	a.used = used
@@ -192,11 +193,11 @@ func (t *Table) isThrottled() bool {
 }
 
 // mayThrottle is false for a session's renewal, and for the commands that can end a flood of requests.
-func (t *Table) mayThrottle(c Command) bool {
+func (t *Table) mayThrottle(c lockcmd.Command) bool {
 	switch c.(type) { //nolint:gochecksumtype // the other commands are renewals, or need an administrator or a node
-	case *OpenSession, *CloseSession, *Acquire, *Release, *Convert, *Renew, *Cancel:
+	case *lockcmd.OpenSession, *lockcmd.CloseSession, *lockcmd.Acquire, *lockcmd.Release, *lockcmd.Convert, *lockcmd.Renew, *lockcmd.Cancel:
 		return true
-	case *RequestRelease, *ClearTombstone, *Freeze, *Thaw, *RevokeGrant, *RevokeSession:
+	case *lockcmd.RequestRelease, *lockcmd.ClearTombstone, *lockcmd.Freeze, *lockcmd.Thaw, *lockcmd.RevokeGrant, *lockcmd.RevokeSession:
 		principal, groups := c.Sender()
 		return principal == "" || !t.accessOf(principal, groups).AllowsCluster(policy.Admin)
 	}

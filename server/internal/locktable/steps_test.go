@@ -11,6 +11,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var (
@@ -22,17 +24,17 @@ var (
 )
 
 // maxSteps is the bound of HF-12.1 for any tuning.
-func maxSteps(tuning Tuning) int { return 12*tuning.Steps + 16*tuning.QueueSize + 200_000 }
+func maxSteps(tuning lockcmd.Tuning) int { return 12*tuning.Steps + 16*tuning.QueueSize + 200_000 }
 
 // HF-12.1: the known expensive inputs stay within the bound at the default limits.
 func TestExpensiveWorkloadsAreBounded(t *testing.T) {
-	for name, w := range expensiveWorkloads(simpleWaiters(DefaultTuning)) {
+	for name, w := range expensiveWorkloads(simpleWaiters(lockcmd.DefaultTuning)) {
 		t.Run(name, func(t *testing.T) {
-			r := newRunner(DefaultTuning)
+			r := newRunner(lockcmd.DefaultTuning)
 			r.maxTotal = 15_000_000
 			r.run(w)
-			if r.worst > maxSteps(DefaultTuning) || r.worst < DefaultTuning.Steps/2 {
-				t.Errorf("the worst batch took %d steps, want %d to %d", r.worst, DefaultTuning.Steps/2, maxSteps(DefaultTuning))
+			if r.worst > maxSteps(lockcmd.DefaultTuning) || r.worst < lockcmd.DefaultTuning.Steps/2 {
+				t.Errorf("the worst batch took %d steps, want %d to %d", r.worst, lockcmd.DefaultTuning.Steps/2, maxSteps(lockcmd.DefaultTuning))
 			}
 		})
 	}
@@ -71,7 +73,7 @@ func TestSearchForExpensiveInputs(t *testing.T) {
 // measureCPU makes a runner record the CPU time of its most expensive batch.
 func measureCPU(r *runner) (worst *time.Duration) {
 	worst = new(time.Duration)
-	r.apply = func(b Batch) Effects {
+	r.apply = func(b lockcmd.Batch) lockcmd.Effects {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		start := threadTime()
@@ -84,11 +86,11 @@ func measureCPU(r *runner) (worst *time.Duration) {
 
 // BenchmarkExpensiveWorkloads reports the most expensive batch of each workload at the default limits.
 func BenchmarkExpensiveWorkloads(b *testing.B) {
-	known := expensiveWorkloads(simpleWaiters(DefaultTuning))
+	known := expensiveWorkloads(simpleWaiters(lockcmd.DefaultTuning))
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				r := newRunner(DefaultTuning)
+				r := newRunner(lockcmd.DefaultTuning)
 				r.maxTotal = 30_000_000
 				cpu := measureCPU(r)
 				r.run(known[name])
@@ -108,7 +110,7 @@ func TestInterruptedWorkIsReproducible(t *testing.T) {
 	known := expensiveWorkloads(n)
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		for round := range *searchRounds {
-			tuning, w := DefaultTuning, slices.Clone(known[name])
+			tuning, w := lockcmd.DefaultTuning, slices.Clone(known[name])
 			tuning.Steps, tuning.PassLimit, tuning.BatchWork = oneOf(rng, 200, 1000, 5000, 20_000), oneOf(rng, 1, 2, 64), oneOf(rng, 3, 1024)
 			for range round % 12 {
 				w = w.mutated(rng, n)
@@ -137,7 +139,7 @@ func TestStepsDoNotDependOnCaches(t *testing.T) {
 		"summary":    {{Count: 1, Owner: "j", Root: "x", Declared: "y"}, competitor, competitor},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRunner(DefaultTuning)
+			r := newRunner(lockcmd.DefaultTuning)
 			r.apply = applyWithTwin(t, r.Table, w)
 			r.run(w)
 		})
@@ -146,8 +148,8 @@ func TestStepsDoNotDependOnCaches(t *testing.T) {
 
 // applyWithTwin returns a function that applies a batch to a table and to a follower that was just restored
 // from its snapshot, and compares them.
-func applyWithTwin(t *testing.T, table *Table, w workload) func(Batch) Effects {
-	return func(b Batch) Effects {
+func applyWithTwin(t *testing.T, table *Table, w workload) func(lockcmd.Batch) lockcmd.Effects {
+	return func(b lockcmd.Batch) lockcmd.Effects {
 		twin, err := RestoreWithTuning(table.tuning, bytes.NewReader(table.snapshotBytes()))
 		if err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -27,17 +28,17 @@ type burst struct {
 	Shift     int // added to the number of the name
 	Claims    int // names below the root; 0 claims the root itself
 	Depth     int // extra segments of each name
-	Mode      Mode
-	Alternate Mode // if set, the mode of every other command
+	Mode      lockcmd.Mode
+	Alternate lockcmd.Mode // if set, the mode of every other command
 	Permits   uint32
 	Priority  int32 // 1 to 100, or -1 for one that rises and wraps around
-	Wait      Millis
+	Wait      lockcmd.Millis
 	Parents   int  // listed from the target's grants
 	Spread    bool // each command lists other parents
 	Enclosing bool // they are listed as enclosing grants instead
-	Action    DeadlockAction
+	Action    lockcmd.DeadlockAction
 	Declared  string // if set, each owner has a declaration of its claims and of this root
-	Options   GrantOptions
+	Options   lockcmd.GrantOptions
 }
 
 type burstOp uint8
@@ -59,44 +60,46 @@ const (
 	workloadSessions = 4 * sessionBlock
 )
 
-func principalOf(s SessionID) string { return []string{"token:a", "token:b"}[(s-1)/sessionBlock%2] }
+func principalOf(s lockcmd.SessionID) string {
+	return []string{"token:a", "token:b"}[(s-1)/sessionBlock%2]
+}
 
-func namespaceOf(s SessionID) string { return []string{"one", "two"}[(s-1)/(2*sessionBlock)] }
+func namespaceOf(s lockcmd.SessionID) string { return []string{"one", "two"}[(s-1)/(2*sessionBlock)] }
 
 // runner applies a workload to a table.
 type runner struct {
 	*Table
 	index    uint64
-	time     Millis
+	time     lockcmd.Millis
 	requests uint64
-	sent     [][]*Acquire // by burst
-	granted  map[uint64]GrantID
+	sent     [][]*lockcmd.Acquire // by burst
+	granted  map[uint64]lockcmd.GrantID
 
-	maxTotal int                 // the run ends after this many steps; 0 means never
-	total    int                 // steps so far
-	worst    int                 // steps of the most expensive batch
-	apply    func(Batch) Effects // defaults to Table.Apply
+	maxTotal int                                 // the run ends after this many steps; 0 means never
+	total    int                                 // steps so far
+	worst    int                                 // steps of the most expensive batch
+	apply    func(lockcmd.Batch) lockcmd.Effects // defaults to Table.Apply
 }
 
-func newRunner(tuning Tuning) *runner {
-	r := &runner{Table: NewWithTuning(tuning), granted: map[uint64]GrantID{}}
+func newRunner(tuning lockcmd.Tuning) *runner {
+	r := &runner{Table: NewWithTuning(tuning), granted: map[uint64]lockcmd.GrantID{}}
 	r.apply = r.Apply
 	rules := []policy.Rule{{Actions: []string{"lock"}, Namespace: policy.Wildcard}}
-	r.batch(&SetPolicy{Policy: policy.Document{Roles: []policy.Role{{Name: "all", Subjects: []string{"token:a", "token:b"}, Rules: rules}}}})
-	for s := SessionID(1); s <= workloadSessions; s++ {
-		if result := r.batch(&OpenSession{Principal: principalOf(s), Namespace: namespaceOf(s), TTL: day}).Results[0]; result.Session != s {
+	r.batch(&lockcmd.SetPolicy{Policy: policy.Document{Roles: []policy.Role{{Name: "all", Subjects: []string{"token:a", "token:b"}, Rules: rules}}}})
+	for s := lockcmd.SessionID(1); s <= workloadSessions; s++ {
+		if result := r.batch(&lockcmd.OpenSession{Principal: principalOf(s), Namespace: namespaceOf(s), TTL: day}).Results[0]; result.Session != s {
 			panic(fmt.Sprintf("cannot open session %d: %+v", s, result))
 		}
 	}
 	return r
 }
 
-func (r *runner) batch(commands ...Command) Effects {
+func (r *runner) batch(commands ...lockcmd.Command) lockcmd.Effects {
 	r.index++
-	effects := r.apply(Batch{Index: r.index, Stamp: r.time, Version: 1, Commands: commands})
+	effects := r.apply(lockcmd.Batch{Index: r.index, Stamp: r.time, Version: 1, Commands: commands})
 	r.total, r.worst = r.total+effects.Steps, max(r.worst, effects.Steps)
 	for _, e := range effects.Events {
-		if e.Kind == EventGranted || e.Outcome == Granted {
+		if e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted {
 			r.granted[e.Request] = e.Grant.ID
 		}
 	}
@@ -106,7 +109,7 @@ func (r *runner) batch(commands ...Command) Effects {
 func (r *runner) isSpent() bool { return r.maxTotal > 0 && r.total > r.maxTotal }
 
 // send applies commands in full batches, and resends those that are throttled. It leaves the backlog.
-func (r *runner) send(commands []Command) {
+func (r *runner) send(commands []lockcmd.Command) {
 	const maxCommands, maxBytes = 4096, 256 << 10
 	for len(commands) > 0 && !r.isSpent() {
 		n, size := 1, commands[0].Size()
@@ -114,7 +117,7 @@ func (r *runner) send(commands []Command) {
 			size += commands[n].Size()
 		}
 		for i, result := range r.batch(commands[:n]...).Results {
-			if result.Rejection == Throttled {
+			if result.Rejection == lockcmd.Throttled {
 				n = i
 				break
 			}
@@ -137,22 +140,22 @@ func (r *runner) run(w workload) {
 	r.drain()
 }
 
-func (r *runner) caller(s SessionID) Caller {
+func (r *runner) caller(s lockcmd.SessionID) lockcmd.Caller {
 	r.requests++
-	return Caller{Principal: principalOf(s), Session: s, Request: r.requests}
+	return lockcmd.Caller{Principal: principalOf(s), Session: s, Request: r.requests}
 }
 
-func (r *runner) commands(b burst) (commands []Command) {
-	var target, sent []*Acquire
+func (r *runner) commands(b burst) (commands []lockcmd.Command) {
+	var target, sent []*lockcmd.Acquire
 	if len(r.sent) > 0 {
 		target = r.sent[b.Target%len(r.sent)]
 	}
-	s := SessionID(1 + b.Session%workloadSessions)
-	b.Root, b.Mode = cmp.Or(b.Root, "x"), cmp.Or(b.Mode, X)
+	s := lockcmd.SessionID(1 + b.Session%workloadSessions)
+	b.Root, b.Mode = cmp.Or(b.Root, "x"), cmp.Or(b.Mode, lockcmd.X)
 	switch b.Op {
 	case opAcquire:
 		for i := range b.Count {
-			if c := r.acquire(b, i, target); RequestSize(c.Claims, c.Listed()) <= MaxRequestSize {
+			if c := r.acquire(b, i, target); lockcmd.RequestSize(c.Claims, c.Listed()) <= lockcmd.MaxRequestSize {
 				commands, sent = append(commands, c), append(sent, c)
 			}
 		}
@@ -162,16 +165,16 @@ func (r *runner) commands(b burst) (commands []Command) {
 		}
 	case opClose:
 		for i := range max(1, b.Sessions) {
-			id := SessionID(1 + (b.Session+i)%workloadSessions)
-			commands = append(commands, &CloseSession{Principal: principalOf(id), Session: id, Abandon: true})
+			id := lockcmd.SessionID(1 + (b.Session+i)%workloadSessions)
+			commands = append(commands, &lockcmd.CloseSession{Principal: principalOf(id), Session: id, Abandon: true})
 		}
 	case opFreeze, opThaw:
-		for i := range min(b.Count, MaxFreezesPerNamespace) {
+		for i := range min(b.Count, lockcmd.MaxFreezesPerNamespace) {
 			prefix := b.Root + strings.Repeat(fmt.Sprint("/", i), min(i, 1))
 			if b.Op == opFreeze {
-				commands = append(commands, &Freeze{Namespace: namespaceOf(s), Prefix: prefix})
+				commands = append(commands, &lockcmd.Freeze{Namespace: namespaceOf(s), Prefix: prefix})
 			} else {
-				commands = append(commands, &Thaw{Namespace: namespaceOf(s), Prefix: prefix})
+				commands = append(commands, &lockcmd.Thaw{Namespace: namespaceOf(s), Prefix: prefix})
 			}
 		}
 	case opAdvance:
@@ -182,15 +185,15 @@ func (r *runner) commands(b burst) (commands []Command) {
 	return commands
 }
 
-func (r *runner) change(b burst, c *Acquire) Command {
+func (r *runner) change(b burst, c *lockcmd.Acquire) lockcmd.Command {
 	caller, grant := r.caller(c.Session), r.granted[c.Request]
 	switch b.Op {
 	case opConvert:
-		return &Convert{Caller: caller, Grant: grant, Name: c.Claims[0].Name, Mode: b.Mode, WaitLimit: b.Wait, OnDeadlock: b.Action}
+		return &lockcmd.Convert{Caller: caller, Grant: grant, Name: c.Claims[0].Name, Mode: b.Mode, WaitLimit: b.Wait, OnDeadlock: b.Action}
 	case opRelease:
-		return &Release{Caller: caller, Grant: grant}
+		return &lockcmd.Release{Caller: caller, Grant: grant}
 	default:
-		return &Cancel{Caller: c.Caller}
+		return &lockcmd.Cancel{Caller: c.Caller}
 	}
 }
 
@@ -202,21 +205,21 @@ func group(i, length int) int {
 	return i / length
 }
 
-func (r *runner) acquire(b burst, i int, target []*Acquire) *Acquire {
+func (r *runner) acquire(b burst, i int, target []*lockcmd.Acquire) *lockcmd.Acquire {
 	owner := group(i, b.PerOwner)
-	c := &Acquire{
-		Caller: r.caller(SessionID(1 + (b.Session+owner%max(1, b.Sessions))%workloadSessions)), GrantOptions: b.Options,
+	c := &lockcmd.Acquire{
+		Caller: r.caller(lockcmd.SessionID(1 + (b.Session+owner%max(1, b.Sessions))%workloadSessions)), GrantOptions: b.Options,
 		Owner: fmt.Sprint(b.Owner, owner), WaitLimit: b.Wait, Priority: b.Priority, OnDeadlock: b.Action,
 	}
 	if b.Priority < 0 {
 		c.Priority = int32(i%201 - 100)
 	}
-	claim := Claim{Name: b.Root, Mode: b.Mode}
-	if b.Alternate != None && i%2 == 1 {
+	claim := lockcmd.Claim{Name: b.Root, Mode: b.Mode}
+	if b.Alternate != lockcmd.None && i%2 == 1 {
 		claim.Mode = b.Alternate
 	}
 	if b.Permits > 0 {
-		claim.Mode, claim.Permits, claim.Take = IX, b.Permits, 1
+		claim.Mode, claim.Permits, claim.Take = lockcmd.IX, b.Permits, 1
 	}
 	for k := range max(1, b.Claims) {
 		if b.Claims > 0 {
@@ -228,17 +231,17 @@ func (r *runner) acquire(b burst, i int, target []*Acquire) *Acquire {
 		if b.Spread {
 			k = (k + i) % len(target)
 		}
-		c.Parents = append(c.Parents, GrantRef{Grant: r.granted[target[k].Request], Session: target[k].Session})
+		c.Parents = append(c.Parents, lockcmd.GrantRef{Grant: r.granted[target[k].Request], Session: target[k].Session})
 	}
 	if b.Enclosing {
 		c.Parents, c.Enclosing = nil, c.Parents
 	}
 	if b.Declared != "" {
-		d := &Declaration{ID: c.Owner, Claims: c.Claims}
+		d := &lockcmd.Declaration{ID: c.Owner, Claims: c.Claims}
 		if b.Declared != b.Root {
-			d.Claims = append([]Claim{{Name: b.Declared, Mode: X}}, c.Claims...)
+			d.Claims = append([]lockcmd.Claim{{Name: b.Declared, Mode: lockcmd.X}}, c.Claims...)
 		}
-		if d.Names() <= MaxDeclaredNames {
+		if d.Names() <= lockcmd.MaxDeclaredNames {
 			c.Declaration = d
 		}
 	}
@@ -269,18 +272,18 @@ var burstMutations = []func(b *burst, rng *rand.Rand, maxCount int){
 	func(b *burst, rng *rand.Rand, _ int) { b.Claims = oneOf(rng, 0, 0, 1, 1, 1, 2, 8, 64) },
 	func(b *burst, rng *rand.Rand, _ int) { b.Depth = oneOf(rng, 0, 0, 0, 0, 3, 30) },
 	func(b *burst, rng *rand.Rand, _ int) {
-		b.Mode, b.Alternate = oneOf(rng, X, X, S, S, IS, IX, SIX), oneOf(rng, None, None, None, S, X)
+		b.Mode, b.Alternate = oneOf(rng, lockcmd.X, lockcmd.X, lockcmd.S, lockcmd.S, lockcmd.IS, lockcmd.IX, lockcmd.SIX), oneOf(rng, lockcmd.None, lockcmd.None, lockcmd.None, lockcmd.S, lockcmd.X)
 	},
 	func(b *burst, rng *rand.Rand, _ int) { b.Permits = oneOf[uint32](rng, 0, 0, 0, 0, 2, 64) },
 	func(b *burst, rng *rand.Rand, _ int) { b.Priority = oneOf[int32](rng, 0, 0, 1, -1) },
-	func(b *burst, rng *rand.Rand, _ int) { b.Wait = oneOf[Millis](rng, day, day, day, 5000, 0) },
+	func(b *burst, rng *rand.Rand, _ int) { b.Wait = oneOf[lockcmd.Millis](rng, day, day, day, 5000, 0) },
 	func(b *burst, rng *rand.Rand, _ int) {
 		b.Parents, b.Spread, b.Enclosing = oneOf(rng, 0, 0, 0, 1, 1, 4, 32, 256), rng.IntN(2) == 0, rng.IntN(2) == 0
 	},
-	func(b *burst, rng *rand.Rand, _ int) { b.Action = oneOf(rng, AbortWait, ReleaseOwner) },
+	func(b *burst, rng *rand.Rand, _ int) { b.Action = oneOf(rng, lockcmd.AbortWait, lockcmd.ReleaseOwner) },
 	func(b *burst, rng *rand.Rand, _ int) { b.Declared = oneOf(rng, "", "", "", "", "", "x", "y") },
 	func(b *burst, rng *rand.Rand, _ int) {
-		b.Options = oneOf(rng, GrantOptions{}, GrantOptions{}, GrantOptions{NotifyContention: true}, GrantOptions{Lease: 5000, LockDelay: 5000})
+		b.Options = oneOf(rng, lockcmd.GrantOptions{}, lockcmd.GrantOptions{}, lockcmd.GrantOptions{NotifyContention: true}, lockcmd.GrantOptions{Lease: 5000, LockDelay: 5000})
 	},
 }
 
@@ -310,12 +313,12 @@ func (w workload) mutated(rng *rand.Rand, maxCount int) workload {
 // expensiveWorkloads returns the known ways to make a batch expensive. n is the number of simple waiters that
 // one principal may have.
 func expensiveWorkloads(n int) map[string]workload {
-	holder := burst{Count: 1, Owner: "h", Root: "x", Mode: X}
-	waiters := burst{Count: n, Owner: "w", PerOwner: 1, Root: "x", Mode: X, Wait: day}
-	rows := burst{Count: n, Owner: "w", PerOwner: 1, Root: "y", PerName: 1, Claims: 1, Mode: X}
-	table := burst{Count: 1, Owner: "h", Root: "y", Mode: X, Wait: day, Priority: 1}
-	deep := burst{Count: 32, Owner: "p", PerOwner: 1, Root: "y", Claims: 64, Depth: 30, Mode: S}
-	flat := burst{Count: 1, Owner: "h", Root: "x", Claims: 64, Mode: X}
+	holder := burst{Count: 1, Owner: "h", Root: "x", Mode: lockcmd.X}
+	waiters := burst{Count: n, Owner: "w", PerOwner: 1, Root: "x", Mode: lockcmd.X, Wait: day}
+	rows := burst{Count: n, Owner: "w", PerOwner: 1, Root: "y", PerName: 1, Claims: 1, Mode: lockcmd.X}
+	table := burst{Count: 1, Owner: "h", Root: "y", Mode: lockcmd.X, Wait: day, Priority: 1}
+	deep := burst{Count: 32, Owner: "p", PerOwner: 1, Root: "y", Claims: 64, Depth: 30, Mode: lockcmd.S}
+	flat := burst{Count: 1, Owner: "h", Root: "x", Claims: 64, Mode: lockcmd.X}
 	with := func(b burst, change func(*burst)) burst {
 		change(&b)
 		return b
@@ -323,7 +326,7 @@ func expensiveWorkloads(n int) map[string]workload {
 	most := func(b *burst) { b.Count = n - 4 }
 	return map[string]workload{
 		"nested try-acquires behind waiters": {
-			deep, flat, {Count: 1, Owner: "v", Root: "y", Claims: 1, Depth: 30, Mode: X, Wait: day},
+			deep, flat, {Count: 1, Owner: "v", Root: "y", Claims: 1, Depth: 30, Mode: lockcmd.X, Wait: day},
 			with(flat, func(b *burst) { b.Count, b.Owner, b.PerOwner, b.Wait = n/32, "w", 1, day }),
 			with(flat, func(b *burst) { b.Count, b.Owner, b.Parents = 64, "t", 32 }),
 		},
@@ -336,13 +339,13 @@ func expensiveWorkloads(n int) map[string]workload {
 			with(waiters, func(b *burst) { b.Count, b.Owner, b.Priority = min(n/10, 400), "p", -1 }),
 		},
 		"try-acquires in a long queue": {
-			holder, waiters, {Count: 400, Owner: "t", PerOwner: 1, Root: "x", Mode: X, Priority: -1},
+			holder, waiters, {Count: 400, Owner: "t", PerOwner: 1, Root: "x", Mode: lockcmd.X, Priority: -1},
 		},
 		"session with a long queue ends": {holder, waiters, {Op: opClose}},
 		"wait limits expire together":    {holder, with(waiters, func(b *burst) { b.Wait = 5000 }), {Op: opAdvance, Wait: 5000}},
 		"leases expire together": {
 			with(rows, func(b *burst) {
-				b.Count, b.Sessions, b.Options = 2*n, sessionBlock, GrantOptions{Lease: 5000, LockDelay: 5000}
+				b.Count, b.Sessions, b.Options = 2*n, sessionBlock, lockcmd.GrantOptions{Lease: 5000, LockDelay: 5000}
 			}),
 			{Op: opAdvance, Wait: 5000},
 		},
@@ -355,11 +358,11 @@ func expensiveWorkloads(n int) map[string]workload {
 		"many victims":       {holder, rows, with(waiters, most), table},
 		"victim with many grants": {
 			holder, with(rows, func(b *burst) { b.PerOwner = 0 }), with(table, func(b *burst) { b.Priority = 2 }),
-			with(waiters, func(b *burst) { b.Count, b.Action = 1, ReleaseOwner }),
+			with(waiters, func(b *burst) { b.Count, b.Action = 1, lockcmd.ReleaseOwner }),
 		},
 		"owners with many waits": {
 			holder, with(table, func(b *burst) { b.Owner = "g" }), with(waiters, func(b *burst) { b.Count, b.PerOwner = n-4, n/2 }),
-			{Count: 1, Owner: "w", Root: "y", Mode: X, Wait: day}, with(waiters, func(b *burst) { b.Count, b.Owner = 1, "g" }),
+			{Count: 1, Owner: "w", Root: "y", Mode: lockcmd.X, Wait: day}, with(waiters, func(b *burst) { b.Count, b.Owner = 1, "g" }),
 		},
 		"semaphore victims at a thaw": {
 			with(waiters, func(b *burst) { b.Permits = uint32(n) }), {Op: opFreeze, Count: 1, Root: "x"},
@@ -373,11 +376,11 @@ func expensiveWorkloads(n int) map[string]workload {
 	}
 }
 
-func simpleWaiters(tuning Tuning) int { return tuning.QueueSize / (waiterBaseSize + 1) }
+func simpleWaiters(tuning lockcmd.Tuning) int { return tuning.QueueSize / (waiterBaseSize + 1) }
 
 // scaled returns the default tuning with the step allowance and the queue size divided by n.
-func scaled(n int) Tuning {
-	tuning := DefaultTuning
+func scaled(n int) lockcmd.Tuning {
+	tuning := lockcmd.DefaultTuning
 	tuning.Steps, tuning.QueueSize = tuning.Steps/n, tuning.QueueSize/n
 	return tuning
 }

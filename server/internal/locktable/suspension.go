@@ -1,5 +1,7 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // Suspended requests (HF-4.13).
 //
 // A freeze, a move, the grace period and an unsafe declaration all hold a request back in
@@ -30,10 +32,10 @@ const (
 // requestInfo is what suspensionOf needs to know of an acquire or upgrade.
 type requestInfo struct {
 	owner       *owner
-	named       []Claim
-	parents     []GrantID
-	declaration *Declaration
-	arrival     Index
+	named       []lockcmd.Claim
+	parents     []lockcmd.GrantID
+	declaration *lockcmd.Declaration
+	arrival     lockcmd.Index
 	admission   admission
 	upgrade     bool
 }
@@ -168,9 +170,9 @@ func (t *Table) setSuspension(r *request, reason suspension) {
 }
 
 // suspensionBlockers returns the blockers of a suspended request and their total number (HF-4.13).
-func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
+func (r *request) suspensionBlockers() (blockers []lockcmd.Blocker, total int) {
 	t, first := r.ns.t, r.named[0]
-	only := Blocker{Kind: Frozen, Name: first.Name, Mode: first.Mode}
+	only := lockcmd.Blocker{Kind: lockcmd.Frozen, Name: first.Name, Mode: first.Mode}
 	//exhaustive:enforce
 	switch r.suspension {
 	case notSuspended:
@@ -182,9 +184,9 @@ func (r *request) suspensionBlockers() (blockers []Blocker, total int) {
 	case byMove:
 		only.ForMove = true
 	case byGracePeriod:
-		only.Kind, only.Mode, only.Remaining, only.Grace = GracePeriod, X, t.GraceRemaining(), t.GraceCause()
+		only.Kind, only.Mode, only.Remaining, only.Grace = lockcmd.GracePeriod, lockcmd.X, t.GraceRemaining(), t.GraceCause()
 	case byDeclaration:
 		return r.competitors()
 	}
-	return []Blocker{only}, 1
+	return []lockcmd.Blocker{only}, 1
 }

@@ -1,8 +1,10 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // The outcome Suspended (HF-4.14).
 //
-// A client may skip its work after Held or WaitLimitReached, because another client is doing it. A request
+// A client may skip its work after Held or lockcmd.WaitLimitReached, because another client is doing it. A request
 // that only the service holds back must therefore end differently. For example, during the drain of a move:
 //
 //	the name is free                                 Suspended
@@ -10,19 +12,8 @@ package locktable
 //	it has the tombstone of a minimum hold           Held, because the job has run
 //	it has a tombstone that a recovery has imposed   Suspended, because there may never have been a holder
 
-// IsRefusal reports whether a request got this result on arrival instead of waiting. No event reports it.
-func IsRefusal(command Command, result *Result) bool {
-	switch c := command.(type) { //nolint:gochecksumtype // other commands are not requests
-	case *Acquire:
-		return result.Outcome == Held || result.Outcome == Suspended && c.WaitLimit == 0
-	case *Convert:
-		return result.Outcome == Held || result.Outcome == Suspended && c.WaitLimit == 0
-	}
-	return false
-}
-
 // isEvicted reports whether the service has ended the session for reasons that have nothing to do with its client.
-func (s *session) isEvicted() bool { return s.ended == Restored || s.ended == Moved }
+func (s *session) isEvicted() bool { return s.ended == lockcmd.Restored || s.ended == lockcmd.Moved }
 
 // obstacles reports whether grants or tombstones would block the entry if its request were not suspended, and
 // whether another client is responsible for one of them. Waiters do not count. The entry need not be linked.
@@ -45,8 +36,8 @@ func (qe *queueEntry) obstacles() (blocked, taken bool) {
 
 // suspensionCause explains why the service holds back a request that is about to fail. The cause is nil if the
 // service does not, or if the request is also taken: another client has one of its names. detail is the reason of a freeze.
-func (r *request) suspensionCause() (_ *Cause, detail string, taken bool) {
-	t, imposed, until := r.ns.t, false, Millis(0)
+func (r *request) suspensionCause() (_ *lockcmd.Cause, detail string, taken bool) {
+	t, imposed, until := r.ns.t, false, lockcmd.Millis(0)
 	if t.isV0() {
 		return nil, "", false
 	}
@@ -63,24 +54,24 @@ func (r *request) suspensionCause() (_ *Cause, detail string, taken bool) {
 		if _, f := t.firstFreeze(r.ns.name, r.named...); f != nil { // nil until a thaw's review reaches r
 			detail = f.Reason
 		}
-		return newCause(SuspendedByFreeze, ""), detail, false
+		return lockcmd.NewCause(lockcmd.SuspendedByFreeze, ""), detail, false
 	case r.suspension == byMove:
-		return newCause(SuspendedByMove, ""), "", false
+		return lockcmd.NewCause(lockcmd.SuspendedByMove, ""), "", false
 	case r.suspension == byGracePeriod:
-		return newCause(SuspendedByGracePeriod, "", max(until, t.globals.graceEnd), int64(t.globals.graceCause)), "", false
+		return lockcmd.NewCause(lockcmd.SuspendedByGracePeriod, "", max(until, t.globals.graceEnd), int64(t.globals.graceCause)), "", false
 	case imposed:
-		return newCause(SuspendedByTombstone, "", until), "", false
+		return lockcmd.NewCause(lockcmd.SuspendedByTombstone, "", until), "", false
 	}
 	return nil, "", false
 }
 
 // blockedUntil returns the latest deadline of an imposed tombstone that blocks the entry, or 0. It examines the
 // first maxBlockers tombstones.
-func (qe *queueEntry) blockedUntil() (until Millis) {
+func (qe *queueEntry) blockedUntil() (until lockcmd.Millis) {
 	l, seen := qe.lock, 0
 	for ts := range l.eachTombstone() {
 		l.ns.t.meter.add(lookupSteps)
-		if b := ts.blocker(l); ts.imposed && (!compatible[qe.wanted][b.Mode] || qe.wantedTake > 0 && b.Take > 0) {
+		if b := ts.blocker(l); ts.imposed && (!qe.wanted.Compatible(b.Mode) || qe.wantedTake > 0 && b.Take > 0) {
 			until = max(until, ts.deadline)
 		}
 		seen++
@@ -99,9 +90,9 @@ func (t *Table) refuseTry(r *request) {
 		r.suspension = notSuspended
 		t.enqueue(r)
 	}
-	t.result.Outcome, t.result.Cause, t.result.Detail = Held, cause, detail
+	t.result.Outcome, t.result.Cause, t.result.Detail = lockcmd.Held, cause, detail
 	if cause != nil {
-		t.result.Outcome = Suspended
+		t.result.Outcome = lockcmd.Suspended
 	}
 	t.setBlockers(r)
 	t.result.Position = 0
@@ -113,10 +104,10 @@ func (t *Table) refuseTry(r *request) {
 // expireWait aborts a waiter that has reached its wait limit.
 func (t *Table) expireWait(r *request) {
 	cause, detail, _ := r.suspensionCause()
-	outcome := WaitLimitReached
+	outcome := lockcmd.WaitLimitReached
 	if cause != nil {
-		outcome = Suspended
+		outcome = lockcmd.Suspended
 	}
-	t.abortWait(r, outcome, NotEnded, detail)
+	t.abortWait(r, outcome, lockcmd.NotEnded, detail)
 	r.cause = cause
 }

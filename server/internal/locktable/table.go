@@ -7,43 +7,23 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // endedSessionRetention is how long ended sessions and their nonces are retained: 10 minutes
 // (HF-4.12, HF-7.4).
-const endedSessionRetention Millis = 600_000
-
-// Tuning holds constants of the specification. All replicas must use the same values; only tests
-// change them.
-type Tuning struct {
-	BatchWork        int // units of backlog work and grants to waiters per batch (HF-2.3a)
-	PassLimit        int // overtakes after which a waiter is promoted (HF-4.6)
-	DedupEntries     int // cached results per session (HF-7.2)
-	RetainedSessions int // limit on ended sessions, and on cancelled nonces (HF-2.3)
-	Tokens           int // limit on API tokens, and on retained revoked tokens (HF-15.4)
-	ReservedResults  int // cached results that a tenant may have when it is out of bytes or memory (HF-16.2)
-	MaxResults       int // cached results per principal; 0 disables this limit and the previous one
-	Declarations     int // active declarations of one principal in a namespace, and members of each declaration (HF-29.10)
-	Steps            int // the unit of a batch's step allowances (HF-12.1); 0 disables them
-	QueueSize        int // size of one principal's waiters in a namespace (HF-12.2); 0 disables this limit
-}
-
-// DefaultTuning has the values that the specification prescribes.
-var DefaultTuning = Tuning{
-	BatchWork: 1024, Steps: 300_000, QueueSize: 1 << 18, PassLimit: 64, DedupEntries: 1024, RetainedSessions: 200_000,
-	Tokens: 10_000, ReservedResults: 1 << 14, MaxResults: 1 << 20, Declarations: maxDeclarations,
-}
+const endedSessionRetention lockcmd.Millis = 600_000
 
 // Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
 // exclusive access, while views and simple accessors may run concurrently with each other.
 type Table struct {
-	tuning  Tuning
+	tuning  lockcmd.Tuning
 	store   entityStore
 	globals globals
 
-	sessions        map[SessionID]*session // includes retained ended sessions
+	sessions        map[lockcmd.SessionID]*session // includes retained ended sessions
 	nonces          map[nonceKey]*nonce
-	tombstones      map[GrantID]*tombstone
+	tombstones      map[lockcmd.GrantID]*tombstone
 	namespaces      map[string]*namespace
 	namespaceSeq    uint64
 	restoring       bool // new locks are added to the name index in bulk later
@@ -51,8 +31,8 @@ type Table struct {
 	holds           slab.Slab[holdRef, hold]
 	holdGroups      slab.Slab[ownerHoldsRef, ownerHolds]
 	owners          slab.Slab[ownerRef, *owner]
-	accounts        [scopeCount]map[string]*account // by namespace, and by principal
-	memory          MemoryUsage
+	accounts        [lockcmd.ScopeCount]map[string]*account // by namespace, and by principal
+	memory          lockcmd.MemoryUsage
 	deadlines       timerHeap
 	purgeQueue      fifo[*session] // ended sessions that still have deduplication entries
 	endedSessions   fifo[*session] // in eviction order
@@ -61,9 +41,9 @@ type Table struct {
 	reports         fifo[*deadlockReport]
 	reportBytes     int // sum over reports
 
-	policy       *storedPolicy   // nil until the first SetPolicy
-	admission    *AdmissionState // replaced whenever the policy, tokens or placements change
-	hasByteQuota bool            // the policy limits the bytes of some tenant
+	policy       *storedPolicy           // nil until the first lockcmd.SetPolicy
+	admission    *lockcmd.AdmissionState // replaced whenever the policy, tokens or placements change
+	hasByteQuota bool                    // the policy limits the bytes of some tenant
 
 	freezes     map[string][]*frozenPrefix // by namespace; sorted by prefix
 	freezeCount int
@@ -71,7 +51,8 @@ type Table struct {
 
 	deadlineIndex *sortedSet[deadlineKey]
 
-	draining map[string]PlacementState // the namespaces that are Draining or Revoking
+	placements map[string]*storedPlacement       // by namespace
+	draining   map[string]lockcmd.PlacementState // the namespaces that are Draining or Revoking
 
 	catalog      *catalog.Catalog // API tokens and directory records
 	catalogStore catalogStore
@@ -85,29 +66,29 @@ type Table struct {
 	waiterCount int // queued requests
 
 	// State of the current batch.
-	at                Index  // position of the current command
-	budget            int    // remaining units of Tuning.BatchWork
-	meter             *meter // nil outside Apply
+	at                lockcmd.Index // position of the current command
+	budget            int           // remaining units of Tuning.BatchWork
+	meter             *meter        // nil outside Apply
 	allowed           allowances
 	batchVersion      uint32 // see versionFor
 	skipBlockers      bool
 	evictionsDone     bool
 	provedRevert      bool
-	results           []Result
-	events            []Event
-	orders            []LockOrder
-	result            *Result      // result of the current command
-	currentRequest    *request     // if this request finishes, its outcome becomes the result
-	converted         *HoldRecord  // Event.Before of the next event; set by setClaim
-	suspectNamespaces []*namespace // see resolveRemainingDeadlocks
-	admissionDue      []*namespace // see admitDeferred
+	results           []lockcmd.Result
+	events            []lockcmd.Event
+	orders            []lockcmd.LockOrder
+	result            *lockcmd.Result     // result of the current command
+	currentRequest    *request            // if this request finishes, its outcome becomes the result
+	converted         *lockcmd.HoldRecord // Event.Before of the next event; set by setClaim
+	suspectNamespaces []*namespace        // see resolveRemainingDeadlocks
+	admissionDue      []*namespace        // see admitDeferred
 
 	// Caches and scratch space.
-	claimBuf      []Claim // see expandClaims
-	heldBuf       []Claim // see heldClaims
-	lockBuf       []*lock // see findAll
+	claimBuf      []lockcmd.Claim // see expandClaims
+	heldBuf       []lockcmd.Claim // see heldClaims
+	lockBuf       []*lock         // see findAll
 	digestBuf     encoder
-	claimArena    []Claim // see allocClaims
+	claimArena    []lockcmd.Claim // see allocClaims
 	cachedSession *session
 	cachedAccess  senderAccess
 	scan          grantScan
@@ -116,30 +97,31 @@ type Table struct {
 }
 
 // New returns an empty table.
-func New() *Table { return NewWithTuning(DefaultTuning) }
+func New() *Table { return NewWithTuning(lockcmd.DefaultTuning) }
 
 // NewWithTuning returns an empty table with custom tuning. It is intended for tests.
-func NewWithTuning(tuning Tuning) *Table {
+func NewWithTuning(tuning lockcmd.Tuning) *Table {
 	t := newTable(tuning)
-	t.globals.limits = DefaultLimits
-	t.globals.version = initialVersion
+	t.globals.limits = lockcmd.DefaultLimits
+	t.globals.version = lockcmd.InitialVersion
 	t.store.add(&t.globals)
 	t.store.flushDirty(0)
 	return t
 }
 
-func newTable(tuning Tuning) *Table {
+func newTable(tuning lockcmd.Tuning) *Table {
 	t := &Table{
 		tuning:     tuning,
-		sessions:   map[SessionID]*session{},
+		sessions:   map[lockcmd.SessionID]*session{},
 		nonces:     map[nonceKey]*nonce{},
-		tombstones: map[GrantID]*tombstone{},
+		tombstones: map[lockcmd.GrantID]*tombstone{},
 		backlog:    backlog{byNamespace: map[string]*backlogQueue{}, resumable: map[resumeKey]*backlogItem{}, changed: map[string]bool{}},
 		namespaces: map[string]*namespace{},
-		accounts:   [scopeCount]map[string]*account{{}, {}},
-		admission:  NewAdmissionState(),
+		accounts:   [lockcmd.ScopeCount]map[string]*account{{}, {}},
+		admission:  lockcmd.NewAdmissionState(),
 		freezes:    map[string][]*frozenPrefix{},
-		draining:   map[string]PlacementState{},
+		placements: map[string]*storedPlacement{},
+		draining:   map[string]lockcmd.PlacementState{},
 		listeners:  listenerIndex{map[listenerKey]*listenersByID{}, map[listenerKey]bool{}},
 
 		deadlineIndex: newDeadlineIndex(),
@@ -163,10 +145,10 @@ func newTable(tuning Tuning) *Table {
 //  3. Execute the commands. A rejected command does not affect the others (HF-7.6).
 //
 // The caller must have validated names, modes and ranges, and must not pass a batch whose Version
-// exceeds MaxSemanticsVersion.
-func (t *Table) Apply(b Batch) Effects {
+// exceeds lockcmd.MaxSemanticsVersion.
+func (t *Table) Apply(b lockcmd.Batch) lockcmd.Effects {
 	admissionBefore := t.admission
-	t.at = Index{Entry: b.Index}
+	t.at = lockcmd.Index{Entry: b.Index}
 	t.budget = t.tuning.BatchWork
 	t.startCounting()
 	t.events, t.orders, t.skipBlockers = t.events[:0], t.orders[:0], b.SkipBlockers
@@ -180,10 +162,10 @@ func (t *Table) Apply(b Batch) Effects {
 	results := t.resultBuffer(len(b.Commands))
 	for i, c := range b.Commands {
 		t.at.Offset = uint32(i)
-		results[i] = Result{}
+		results[i] = lockcmd.Result{}
 		t.result = &results[i]
 		if c.MinVersion() > t.batchVersion {
-			t.reject(InvalidVersion)
+			t.reject(lockcmd.InvalidVersion)
 		} else if !t.globals.sharding.Enabled() || t.requireServed(c) {
 			t.execute(c)
 		}
@@ -200,7 +182,7 @@ func (t *Table) Apply(b Batch) Effects {
 	t.meter = nil
 	t.purgeEndedSessions()
 	t.store.flushDirty(maxDirty)
-	effects := Effects{
+	effects := lockcmd.Effects{
 		Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders,
 		Backlog: t.hasBacklog() || t.hasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.steps,
 		Grace: t.GraceCause(), ProvedRevert: t.provedRevert, Version: t.globals.version,
@@ -213,9 +195,9 @@ func (t *Table) Apply(b Batch) Effects {
 
 // resultBuffer returns a reused slice of n results. Apply clears each one just before filling it
 // in.
-func (t *Table) resultBuffer(n int) []Result {
+func (t *Table) resultBuffer(n int) []lockcmd.Result {
 	if cap(t.results) < n {
-		t.results = make([]Result, n)
+		t.results = make([]lockcmd.Result, n)
 	}
 	t.results = t.results[:n]
 	return t.results
@@ -234,14 +216,14 @@ func (t *Table) finalizeResult() {
 	}
 }
 
-func (t *Table) succeed() { t.result.Outcome = Done }
+func (t *Table) succeed() { t.result.Outcome = lockcmd.Done }
 
-func (t *Table) reject(reason Rejection) {
-	t.result.Outcome, t.result.Rejection = Rejected, reason
+func (t *Table) reject(reason lockcmd.Rejection) {
+	t.result.Outcome, t.result.Rejection = lockcmd.Rejected, reason
 }
 
 // bootstrap sets the cluster's identity and its first token. Later Bootstrap commands have no effect.
-func (t *Table) bootstrap(c *Bootstrap) {
+func (t *Table) bootstrap(c *lockcmd.Bootstrap) {
 	if t.globals.clusterID == "" {
 		t.globals.clusterID = strings.Clone(c.ClusterID)
 		t.globals.sessionKey = c.SessionKey
@@ -250,7 +232,7 @@ func (t *Table) bootstrap(c *Bootstrap) {
 	t.succeed()
 }
 
-func (t *Table) emit(e Event) {
+func (t *Table) emit(e lockcmd.Event) {
 	t.meter.add(eventSteps + len(e.Claims) + len(e.Cycle))
 	e.At = t.at
 	e.Before, t.converted = t.converted, nil
@@ -264,7 +246,7 @@ func (t *Table) ClusterID() string { return t.globals.clusterID }
 func (t *Table) Epoch() uint32 { return t.globals.epoch }
 
 // Time returns the cluster time of the last batch.
-func (t *Table) Time() Millis { return t.globals.time }
+func (t *Table) Time() lockcmd.Millis { return t.globals.time }
 
 // Index returns the Raft index of the last batch.
 func (t *Table) Index() uint64 { return t.globals.index }

@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -25,13 +26,13 @@ func TestApplyCopiesCommandStrings(t *testing.T) {
 		return word
 	}
 	principal, namespace := next(), next()
-	open := &OpenSession{Principal: principal, Namespace: namespace, TTL: 60_000, Metadata: next(), Nonce: next()}
+	open := &lockcmd.OpenSession{Principal: principal, Namespace: namespace, TTL: 60_000, Metadata: next(), Nonce: next()}
 	owner, name := next(), next()
-	caller := Caller{Principal: principal, Session: 1}
-	acquire := &Acquire{Caller: caller, Owner: owner, Claims: []Claim{{Name: name, Mode: X}}, GrantOptions: GrantOptions{Metadata: next(), LockDelay: 1}}
+	caller := lockcmd.Caller{Principal: principal, Session: 1}
+	acquire := &lockcmd.Acquire{Caller: caller, Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, GrantOptions: lockcmd.GrantOptions{Metadata: next(), LockDelay: 1}}
 	cluster := next()
-	queue := &Acquire{Caller: caller, Owner: next(), Claims: acquire.Claims, WaitLimit: 1, GrantOptions: GrantOptions{Metadata: principal}}
-	cancel := &Cancel{Caller: Caller{Principal: principal}, Namespace: namespace, Nonce: cluster}
+	queue := &lockcmd.Acquire{Caller: caller, Owner: next(), Claims: acquire.Claims, WaitLimit: 1, GrantOptions: lockcmd.GrantOptions{Metadata: principal}}
+	cancel := &lockcmd.Cancel{Caller: lockcmd.Caller{Principal: principal}, Namespace: namespace, Nonce: cluster}
 	reason := next()
 	queue.Groups = []string{next()}
 	subject, action := next(), next()
@@ -43,14 +44,14 @@ func TestApplyCopiesCommandStrings(t *testing.T) {
 		Quotas: []policy.Quota{{Namespace: namespace}, {Principal: subject}},
 		Audit:  []policy.AuditRule{{Namespace: namespace, Prefix: name}},
 	}
-	effects := table.Apply(Batch{Index: 1, Version: 1, Commands: []Command{
-		&Bootstrap{ClusterID: cluster}, open, acquire, queue, cancel,
-		&Acquire{Caller: caller, Owner: "2", Claims: []Claim{{Name: "c", Mode: X}}},
-		&RevokeGrant{Grant: 2, Reason: reason},
-		&SetPolicy{Policy: document}, &CreateToken{Principal: principal, ID: owner, Name: reason},
+	effects := table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: []lockcmd.Command{
+		&lockcmd.Bootstrap{ClusterID: cluster}, open, acquire, queue, cancel,
+		&lockcmd.Acquire{Caller: caller, Owner: "2", Claims: []lockcmd.Claim{{Name: "c", Mode: lockcmd.X}}},
+		&lockcmd.RevokeGrant{Grant: 2, Reason: reason},
+		&lockcmd.SetPolicy{Policy: document}, &lockcmd.CreateToken{Principal: principal, ID: owner, Name: reason},
 	}})
 	for i, r := range effects.Results {
-		if r.Outcome == Rejected {
+		if r.Outcome == lockcmd.Rejected {
 			t.Fatalf("command %d returned %+v", i, r)
 		}
 	}
@@ -78,22 +79,22 @@ func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
 	const grants, sessions = 3 * manyGrants, 24
 	f := newFixture(sessions)
 	rng := rand.New(rand.NewPCG(1, 2))
-	caller := func(i int) Caller { // sparse request IDs
+	caller := func(i int) lockcmd.Caller { // sparse request IDs
 		f.requests[i%sessions+1] += 1 << 20
-		return Caller{Session: SessionID(i%sessions + 1), Request: f.requests[i%sessions+1]}
+		return lockcmd.Caller{Session: lockcmd.SessionID(i%sessions + 1), Request: f.requests[i%sessions+1]}
 	}
-	var releases []*Release
+	var releases []*lockcmd.Release
 	for i := range grants {
 		owner := fmt.Sprint(i)
 		if i%5 > 0 {
 			owner = fmt.Sprint("shared ", i%300)
 		}
 		name := fmt.Sprintf("t%d/%d/%d", i%7, i%1009, i)
-		r := f.apply([]Command{&Acquire{Caller: caller(i), Owner: owner, Claims: []Claim{{Name: name, Mode: X}}}}).Results[0]
-		if r.Outcome != Granted {
+		r := f.apply([]lockcmd.Command{&lockcmd.Acquire{Caller: caller(i), Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}}}).Results[0]
+		if r.Outcome != lockcmd.Granted {
 			t.Fatalf("acquire %d returned %v", i, r)
 		}
-		releases = append(releases, &Release{Grant: r.Grant.ID})
+		releases = append(releases, &lockcmd.Release{Grant: r.Grant.ID})
 	}
 	for name, x := range map[string]*hashindex.Index{
 		"locks": &f.lockIndex, "grants": &f.grantIndex, "dedup": &f.dedupIndex, "holds": &f.holdIndex,
@@ -109,7 +110,7 @@ func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
 			}
 		}
 		releases[i].Caller = caller(i)
-		if r := f.apply([]Command{releases[i]}).Results[0]; r.Outcome != Done {
+		if r := f.apply([]lockcmd.Command{releases[i]}).Results[0]; r.Outcome != lockcmd.Done {
 			t.Fatalf("release %d returned %v", i, r)
 		}
 	}

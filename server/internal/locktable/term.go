@@ -3,6 +3,8 @@ package locktable
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // The start of a term (HF-6.5), and sessions that prove a revert (HF-6.6).
@@ -27,10 +29,10 @@ const (
 	proofMargin = 1 << 42
 )
 
-// termState is the part of globals that BeginTerm maintains. It is zero before semantics version 2.
+// termState is the part of globals that lockcmd.BeginTerm maintains. It is zero before semantics version 2.
 type termState struct {
-	gracePeriod Millis // the leader's setting
-	guesses     uint64 // unknown session IDs in this term that proved nothing; proofMargin after a proof
+	gracePeriod lockcmd.Millis // the leader's setting
+	guesses     uint64         // unknown session IDs in this term that proved nothing; proofMargin after a proof
 	// skipped has the latest range first. Unused elements are zero.
 	skipped [maxSkippedRanges]skippedRange
 }
@@ -40,26 +42,26 @@ type skippedRange struct{ after, last uint64 }
 
 // activateVersion lets the entry that begins a term activate its own version, so that no grant can come between
 // the activation and the new floor.
-func (t *Table) activateVersion(b *Batch) {
+func (t *Table) activateVersion(b *lockcmd.Batch) {
 	if b.Version > t.globals.version && slices.ContainsFunc(b.Commands, isBeginTerm) {
 		t.globals.version = b.Version
 	}
 }
 
-func isBeginTerm(c Command) bool {
-	_, ok := c.(*BeginTerm)
+func isBeginTerm(c lockcmd.Command) bool {
+	_, ok := c.(*lockcmd.BeginTerm)
 	return ok
 }
 
 // beginTerm runs before the timers and the backlog of its batch, because they can make grants.
-func (t *Table) beginTerm(c *BeginTerm) {
+func (t *Table) beginTerm(c *lockcmd.BeginTerm) {
 	g := &t.globals
 	if c.TokenFloor <= maxTokenFloor {
 		g.tokenCounter = max(g.tokenCounter, t.onTokenScale(c.TokenFloor))
 		t.skipSessions(c.TokenFloor)
 	}
 	g.term.gracePeriod, g.term.guesses = c.GracePeriod, 0
-	if c.StartGrace != NoGrace {
+	if c.StartGrace != lockcmd.NoGrace {
 		t.startGrace(c.StartGrace)
 	}
 }
@@ -79,9 +81,9 @@ func (t *Table) skipSessions(floor uint64) {
 
 // examineUnknownSession starts a grace period if id proves that the table is behind its own past. The proof uses
 // up the ranges, so that the client cannot prolong the grace period by repeating it.
-func (t *Table) examineUnknownSession(id SessionID) {
+func (t *Table) examineUnknownSession(id lockcmd.SessionID) {
 	term := &t.globals.term
-	if t.batchVersion < version2 || term.guesses >= proofMargin {
+	if t.batchVersion < lockcmd.Version2 || term.guesses >= proofMargin {
 		return
 	}
 	t.meter.add(entitySteps)
@@ -92,13 +94,13 @@ func (t *Table) examineUnknownSession(id SessionID) {
 	default:
 		*term = termState{gracePeriod: term.gracePeriod, guesses: proofMargin}
 		t.provedRevert = true
-		t.startGrace(GraceAfterRevert)
+		t.startGrace(lockcmd.GraceAfterRevert)
 	}
 }
 
 // distanceIntoUnissued returns how far the number of a session is from the nearest end of a range that the table
 // has skipped or not reached, counting from 1. It returns 0 if the table may have issued the ID.
-func (t *Table) distanceIntoUnissued(id SessionID) uint64 {
+func (t *Table) distanceIntoUnissued(id lockcmd.SessionID) uint64 {
 	n := t.sessionNumber(id)
 	if n > t.globals.sessionsOpened {
 		return n - t.globals.sessionsOpened
@@ -112,8 +114,8 @@ func (t *Table) distanceIntoUnissued(id SessionID) uint64 {
 }
 
 // MayProveRevert reports whether a command in this unknown session could prove a revert.
-func (t *Table) MayProveRevert(id SessionID) bool {
-	return t.globals.version >= version2 && t.distanceIntoUnissued(id) != 0
+func (t *Table) MayProveRevert(id lockcmd.SessionID) bool {
+	return t.globals.version >= lockcmd.Version2 && t.distanceIntoUnissued(id) != 0
 }
 
 func (s *termState) encode(e *encoder) {

@@ -3,6 +3,8 @@ package locktable
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const microsPerDay = 86_400_000_000
@@ -12,18 +14,18 @@ type termTable struct{ *Table }
 
 func newTermTable(key uint64) termTable {
 	table := termTable{New()}
-	table.run(&Bootstrap{ClusterID: "c", SessionKey: key})
+	table.run(&lockcmd.Bootstrap{ClusterID: "c", SessionKey: key})
 	return table
 }
 
-func (t termTable) run(commands ...Command) Effects {
-	return t.Apply(Batch{Index: t.Index() + 1, Version: version2, Commands: commands})
+func (t termTable) run(commands ...lockcmd.Command) lockcmd.Effects {
+	return t.Apply(lockcmd.Batch{Index: t.Index() + 1, Version: lockcmd.Version2, Commands: commands})
 }
 
 // term begins a term and opens a session in it.
-func (t termTable) term(days uint64) SessionID {
-	begin := &BeginTerm{TokenFloor: uint64(FirstToken(365*86_400)) + days*microsPerDay, GracePeriod: 1000}
-	return t.run(begin, &OpenSession{Namespace: DefaultNamespace, TTL: 1000}).Results[1].Session
+func (t termTable) term(days uint64) lockcmd.SessionID {
+	begin := &lockcmd.BeginTerm{TokenFloor: uint64(lockcmd.FirstToken(365*86_400)) + days*microsPerDay, GracePeriod: 1000}
+	return t.run(begin, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 1000}).Results[1].Session
 }
 
 // HF-6.5, HF-6.6: a revert is detected after a term of any length, and repeats no session ID.
@@ -38,7 +40,7 @@ func TestLostSessionProvesRevert(t *testing.T) {
 		if id := reverted.term(days.revert); id == lost {
 			t.Errorf("%s: session %d was issued twice", name, id)
 		}
-		if !reverted.run(&RenewSession{Session: lost}).ProvedRevert || reverted.GraceCause() != GraceAfterRevert {
+		if !reverted.run(&lockcmd.RenewSession{Session: lost}).ProvedRevert || reverted.GraceCause() != lockcmd.GraceAfterRevert {
 			t.Errorf("%s: got the grace cause %v, want revert", name, reverted.GraceCause())
 		}
 	}
@@ -50,19 +52,19 @@ func TestGuessedSessionsProveNothing(t *testing.T) {
 	known := table.term(0)
 	table.term(3000)
 	for i := range 50_000 {
-		id := SessionID(sessionIDBit | random.Uint64()>>2)
+		id := lockcmd.SessionID(sessionIDBit | random.Uint64()>>2)
 		if i < 64 {
 			id = known ^ 1<<i // mistyped
 		}
-		if table.run(&RenewSession{Session: id}).ProvedRevert {
+		if table.run(&lockcmd.RenewSession{Session: id}).ProvedRevert {
 			t.Fatalf("guess %d, session %d, was taken for a proof", i, id)
 		}
 	}
 	next := table.globals.sessionsOpened + 1
-	if table.run(&RenewSession{Session: table.NthSessionID(next + microsPerDay)}).ProvedRevert {
+	if table.run(&lockcmd.RenewSession{Session: table.NthSessionID(next + microsPerDay)}).ProvedRevert {
 		t.Error("the margin has not shrunk")
 	}
-	if !table.run(&RenewSession{Session: table.NthSessionID(next + 1000)}).ProvedRevert {
+	if !table.run(&lockcmd.RenewSession{Session: table.NthSessionID(next + 1000)}).ProvedRevert {
 		t.Error("the guesses have hidden a lost session")
 	}
 }

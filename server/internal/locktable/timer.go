@@ -1,10 +1,12 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // timer is a deadline in a timerHeap. pos is its one-based heap index, or 0 if it is not scheduled.
 type timer struct {
-	at   Millis
+	at   lockcmd.Millis
 	kind timerKind
-	id   Index // a waiter's log position; for other kinds, id.Entry is the session or grant ID
+	id   lockcmd.Index // a waiter's log position; for other kinds, id.Entry is the session or grant ID
 	pos  int
 
 	request *request // set for waitTimer
@@ -22,13 +24,9 @@ const (
 	waitTimer
 )
 
-func (i Index) before(j Index) bool {
-	return i.Entry < j.Entry || i.Entry == j.Entry && i.Offset < j.Offset
-}
-
 // heapEntry duplicates the deadline, so that most comparisons do not dereference the timer.
 type heapEntry struct {
-	at Millis
+	at lockcmd.Millis
 	*timer
 }
 
@@ -39,14 +37,14 @@ func (a heapEntry) before(b heapEntry) bool {
 	case a.kind != b.kind:
 		return a.kind < b.kind
 	default:
-		return a.id.before(b.id)
+		return a.id.Before(b.id)
 	}
 }
 
 // timerHeap is a 4-ary min-heap.
 type timerHeap []heapEntry
 
-func (h *timerHeap) set(t *timer, at Millis) {
+func (h *timerHeap) set(t *timer, at lockcmd.Millis) {
 	t.at = at
 	if t.pos == 0 {
 		*h = append(*h, heapEntry{})

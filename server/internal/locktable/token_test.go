@@ -3,6 +3,8 @@ package locktable
 import (
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-6.2, HF-6.3: whatever the clock reads, tokens have 16 digits, are below 2^53, and leave room for a recovery.
@@ -21,10 +23,10 @@ func TestBootstrapFloor(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		floor, ok := BootstrapFloor(now.UnixMicro())
+		floor, ok := lockcmd.BootstrapFloor(now.UnixMicro())
 		table := New()
-		table.Apply(Batch{Index: 1, Commands: []Command{&Bootstrap{ClusterID: "c", TokenFloor: floor}}})
-		if floor != want || ok != (want != lowest) || table.MinNextEpoch() > MaxEpoch {
+		table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "c", TokenFloor: floor}}})
+		if floor != want || ok != (want != lowest) || table.MinNextEpoch() > lockcmd.MaxEpoch {
 			t.Errorf("%s: got floor %d (%t) and next epoch %d, want floor %d", clock, floor, ok, table.MinNextEpoch(), want)
 		}
 	}

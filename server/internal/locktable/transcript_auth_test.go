@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -25,41 +25,41 @@ func (in *inputLine) sender(fallback string) (principal string, groups []string)
 }
 
 // adminCommand reads a revocation, or a change to the policy or tokens. It returns nil for other verbs.
-func (s *script) adminCommand(in *inputLine) locktable.Command {
+func (s *script) adminCommand(in *inputLine) lockcmd.Command {
 	principal, groups := in.sender("")
 	switch in.verb {
 	case "revoke":
-		return &locktable.RevokeGrant{
+		return &lockcmd.RevokeGrant{
 			Principal: principal, Groups: groups,
-			Grant: grant(in), Session: locktable.SessionID(in.number("session", 0)), Namespace: in.text("ns", ""), Reason: in.rest(),
+			Grant: grant(in), Session: lockcmd.SessionID(in.number("session", 0)), Namespace: in.text("ns", ""), Reason: in.rest(),
 		}
 	case "revoke-session":
-		return &locktable.RevokeSession{
+		return &lockcmd.RevokeSession{
 			Principal: principal, Groups: groups, Session: s.session(in, in.next()), Namespace: in.text("ns", ""), Reason: in.rest(),
 		}
 	case "request-release":
-		return &locktable.RequestRelease{Principal: principal, Groups: groups, Grant: grant(in), RevokeAfter: in.millis("within"), Reason: in.rest()}
+		return &lockcmd.RequestRelease{Principal: principal, Groups: groups, Grant: grant(in), RevokeAfter: in.millis("within"), Reason: in.rest()}
 	case "clear":
-		return &locktable.ClearTombstone{Principal: principal, Groups: groups, Grant: grant(in), Namespace: in.text("ns", "default"), Name: in.next()}
+		return &lockcmd.ClearTombstone{Principal: principal, Groups: groups, Grant: grant(in), Namespace: in.text("ns", "default"), Name: in.next()}
 	case "freeze":
-		return &locktable.Freeze{
+		return &lockcmd.Freeze{
 			Principal: principal, Groups: groups, Namespace: in.text("ns", "default"), Prefix: in.next(), Reason: in.text("reason", "repairs"),
 		}
 	case "end-grace":
-		return &locktable.EndGrace{Principal: principal, Groups: groups}
+		return &lockcmd.EndGrace{Principal: principal, Groups: groups}
 	case "thaw":
-		return &locktable.Thaw{Principal: principal, Groups: groups, Namespace: in.text("ns", "default"), Prefix: in.next()}
+		return &lockcmd.Thaw{Principal: principal, Groups: groups, Namespace: in.text("ns", "default"), Prefix: in.next()}
 	case "policy":
-		c := &locktable.SetPolicy{Principal: principal, Groups: groups, Policy: s.draft, CheckRevision: in.has("revision")}
+		c := &lockcmd.SetPolicy{Principal: principal, Groups: groups, Policy: s.draft, CheckRevision: in.has("revision")}
 		c.ExpectedRevision, s.draft = uint64(in.number("revision", 0)), policy.Document{}
 		return c
 	case "create-token":
-		return &locktable.CreateToken{
+		return &lockcmd.CreateToken{
 			Principal: principal, Groups: groups, ID: in.next(), Name: in.text("name", "billing"),
 			Hash: sha256.Sum256([]byte(in.text("secret", ""))), CreatedAt: in.number("now", 0), ExpiresAt: in.number("expires", 1000),
 		}
 	case "revoke-token":
-		return &locktable.RevokeToken{Principal: principal, Groups: groups, ID: in.next()}
+		return &lockcmd.RevokeToken{Principal: principal, Groups: groups, ID: in.next()}
 	}
 	return nil
 }
@@ -84,7 +84,7 @@ func (s *script) authDirective(in *inputLine) (out []string) {
 			LockDelay: in.millis("delay"), MaxWaiters: uint32(in.number("waiters", 0)),
 		}})
 	case "usage":
-		return []string{fmt.Sprintf("%+v", s.ensureTable().Usage(locktable.NamespaceScope, in.text("ns", locktable.DefaultNamespace)))}
+		return []string{fmt.Sprintf("%+v", s.ensureTable().Usage(lockcmd.NamespaceScope, in.text("ns", lockcmd.DefaultNamespace)))}
 	case "tokens":
 		tokens, more := s.ensureTable().AdmissionState().Tokens.List(in.text("after", ""), int(in.number("limit", 100)))
 		var ids []string

@@ -6,57 +6,57 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-var outcomes = map[locktable.Outcome]string{
-	locktable.Done: "done", locktable.Rejected: "rejected", locktable.Granted: "granted",
-	locktable.Queued: "queued", locktable.Held: "held", locktable.WaitLimitReached: "wait limit reached",
-	locktable.Cancelled: "cancelled", locktable.DeadlockVictim: "deadlock victim",
-	locktable.SessionEnded: "session ended", locktable.Revoked: "revoked", locktable.Suspended: "suspended",
+var outcomes = map[lockcmd.Outcome]string{
+	lockcmd.Done: "done", lockcmd.Rejected: "rejected", lockcmd.Granted: "granted",
+	lockcmd.Queued: "queued", lockcmd.Held: "held", lockcmd.WaitLimitReached: "wait limit reached",
+	lockcmd.Cancelled: "cancelled", lockcmd.DeadlockVictim: "deadlock victim",
+	lockcmd.SessionEnded: "session ended", lockcmd.Revoked: "revoked", lockcmd.Suspended: "suspended",
 }
 
-var rejections = map[locktable.Rejection]string{
-	locktable.SessionExpired: "session expired", locktable.SessionNotFound: "session not found",
-	locktable.NotHolder: "not holder", locktable.StaleRequest: "stale request",
-	locktable.RequestIDReused: "request id reused", locktable.ConversionWaiting: "conversion waiting",
-	locktable.LastClaim: "last claim", locktable.NoSuchClaim: "no such claim",
-	locktable.PermitsMismatch: "permits mismatch", locktable.ConvertsPermits: "converts permits",
-	locktable.QueueFull: "queue full", locktable.QuotaExceeded: "quota exceeded",
-	locktable.PermissionDenied: "permission denied", locktable.InvalidEpoch: "invalid epoch",
-	locktable.InvalidVersion: "invalid version", locktable.AccessDenied: "access denied",
-	locktable.InvalidPolicy: "invalid policy", locktable.RevisionMismatch: "revision mismatch",
-	locktable.TokenExists: "token exists", locktable.TokenNotFound: "token not found",
-	locktable.TooManyTokens: "too many tokens",
-	locktable.Throttled:     "throttled", locktable.QueueTooLarge: "queue too large",
-	locktable.PolicyViolated: "policy violated", locktable.NotFrozen: "not frozen", locktable.NoSuchTombstone: "no such tombstone",
-	locktable.SelfDeadlock: "self-deadlock",
-	locktable.NotServed:    "not served", locktable.WrongIncarnation: "wrong incarnation", locktable.PlacementRefused: "refused",
+var rejections = map[lockcmd.Rejection]string{
+	lockcmd.SessionExpired: "session expired", lockcmd.SessionNotFound: "session not found",
+	lockcmd.NotHolder: "not holder", lockcmd.StaleRequest: "stale request",
+	lockcmd.RequestIDReused: "request id reused", lockcmd.ConversionWaiting: "conversion waiting",
+	lockcmd.LastClaim: "last claim", lockcmd.NoSuchClaim: "no such claim",
+	lockcmd.PermitsMismatch: "permits mismatch", lockcmd.ConvertsPermits: "converts permits",
+	lockcmd.QueueFull: "queue full", lockcmd.QuotaExceeded: "quota exceeded",
+	lockcmd.PermissionDenied: "permission denied", lockcmd.InvalidEpoch: "invalid epoch",
+	lockcmd.InvalidVersion: "invalid version", lockcmd.AccessDenied: "access denied",
+	lockcmd.InvalidPolicy: "invalid policy", lockcmd.RevisionMismatch: "revision mismatch",
+	lockcmd.TokenExists: "token exists", lockcmd.TokenNotFound: "token not found",
+	lockcmd.TooManyTokens: "too many tokens",
+	lockcmd.Throttled:     "throttled", lockcmd.QueueTooLarge: "queue too large",
+	lockcmd.PolicyViolated: "policy violated", lockcmd.NotFrozen: "not frozen", lockcmd.NoSuchTombstone: "no such tombstone",
+	lockcmd.SelfDeadlock: "self-deadlock",
+	lockcmd.NotServed:    "not served", lockcmd.WrongIncarnation: "wrong incarnation", lockcmd.PlacementRefused: "refused",
 }
 
-var reasons = map[locktable.EndReason]string{
-	locktable.Released: "released", locktable.Closed: "closed", locktable.Abandoned: "abandoned",
-	locktable.SessionTTLExpired: "ttl expired", locktable.LeaseExpired: "lease expired",
-	locktable.MaxHoldExpired: "max hold expired", locktable.RevokedByOperator: "revoked",
-	locktable.SearchLimit:    "search limit",
-	locktable.VictimReleased: "victim released", locktable.Restored: "restored", locktable.Moved: "moved",
+var reasons = map[lockcmd.EndReason]string{
+	lockcmd.Released: "released", lockcmd.Closed: "closed", lockcmd.Abandoned: "abandoned",
+	lockcmd.SessionTTLExpired: "ttl expired", lockcmd.LeaseExpired: "lease expired",
+	lockcmd.MaxHoldExpired: "max hold expired", lockcmd.RevokedByOperator: "revoked",
+	lockcmd.SearchLimit:    "search limit",
+	lockcmd.VictimReleased: "victim released", lockcmd.Restored: "restored", lockcmd.Moved: "moved",
 }
 
 // formatResult formats a command's result as one output line.
-func formatResult(c locktable.Command, r locktable.Result) string {
+func formatResult(c lockcmd.Command, r lockcmd.Result) string {
 	s := nameOf(outcomes, r.Outcome)
 	switch r.Outcome {
-	case locktable.Done:
+	case lockcmd.Done:
 		s = formatDone(c, r)
-	case locktable.Granted:
+	case lockcmd.Granted:
 		s += formatGrant(c, r)
-	case locktable.Queued:
+	case lockcmd.Queued:
 		s += fmt.Sprintf(" position=%d%s", r.Position, formatBlockers(" behind ", r))
-	case locktable.Held, locktable.Suspended:
+	case lockcmd.Held, lockcmd.Suspended:
 		s += formatBlockers(" by ", r)
-	case locktable.DeadlockVictim:
+	case lockcmd.DeadlockVictim:
 		s += formatCycle(": ", r.Cycle)
-	case locktable.Rejected:
+	case lockcmd.Rejected:
 		s += ": " + nameOf(rejections, r.Rejection) + formatLimit(r)
 	}
 	s += formatCause(r) + formatEnd(r.Ended, r.Detail)
@@ -66,17 +66,17 @@ func formatResult(c locktable.Command, r locktable.Result) string {
 	return s
 }
 
-func formatDone(c locktable.Command, r locktable.Result) string {
+func formatDone(c lockcmd.Command, r lockcmd.Result) string {
 	switch c.(type) { //nolint:gochecksumtype // other commands print "done"
-	case *locktable.OpenSession:
+	case *lockcmd.OpenSession:
 		return fmt.Sprintf("opened s%d for %s until %s", r.Session, formatMillis(r.TTL), formatMillis(r.SessionDeadline))
-	case *locktable.SetPolicy:
+	case *lockcmd.SetPolicy:
 		return fmt.Sprint("revision ", r.Revision)
-	case *locktable.RenewSession:
+	case *lockcmd.RenewSession:
 		return "renewed until " + formatMillis(r.SessionDeadline)
-	case *locktable.Renew:
+	case *lockcmd.Renew:
 		return "renewed #" + formatToken(int64(r.Grant.ID)) + formatDeadlines(r.Grant)
-	case *locktable.Release:
+	case *lockcmd.Release:
 		if r.Grant.Depth > 0 {
 			return fmt.Sprintf("released, depth %d is left", r.Grant.Depth)
 		}
@@ -86,16 +86,16 @@ func formatDone(c locktable.Command, r locktable.Result) string {
 }
 
 // formatGrant describes a grant, omitting what is obvious from the command.
-func formatGrant(c locktable.Command, r locktable.Result) string {
+func formatGrant(c lockcmd.Command, r lockcmd.Result) string {
 	g := r.Grant
 	s := " #" + formatToken(int64(g.ID))
 	if int64(g.Token) != int64(g.ID) {
 		s += " token=#" + formatToken(int64(g.Token))
 	}
-	if r.Ended != locktable.NotEnded {
+	if r.Ended != lockcmd.NotEnded {
 		return s // a replay of a grant that has ended
 	}
-	acquire, isAcquire := c.(*locktable.Acquire)
+	acquire, isAcquire := c.(*lockcmd.Acquire)
 	if !isAcquire || !sameClaims(acquire.Claims, g.Claims) {
 		s += " of " + formatClaims(g.Claims)
 	}
@@ -108,7 +108,7 @@ func formatGrant(c locktable.Command, r locktable.Result) string {
 	return s + formatDeadlines(g)
 }
 
-func formatDeadlines(g locktable.GrantInfo) string {
+func formatDeadlines(g lockcmd.GrantInfo) string {
 	s := ""
 	if g.Deadlines.Lease != 0 {
 		s += " lease until " + formatMillis(g.Deadlines.Lease)
@@ -119,51 +119,51 @@ func formatDeadlines(g locktable.GrantInfo) string {
 	return s
 }
 
-func formatLimit(r locktable.Result) string {
-	if q := r.Quota; q.Resource != locktable.NoResource {
+func formatLimit(r lockcmd.Result) string {
+	if q := r.Quota; q.Resource != lockcmd.NoResource {
 		return fmt.Sprintf(" (%d %s per %s)", q.Max, q.Resource, q.Scope)
 	}
 	if r.First != 0 {
 		return "" // replays omit these fields (HF-7.2)
 	}
 	switch r.Rejection {
-	case locktable.PermitsMismatch:
+	case lockcmd.PermitsMismatch:
 		return fmt.Sprintf(" (%s has %d)", r.Name, r.Limit)
-	case locktable.QueueFull:
+	case lockcmd.QueueFull:
 		return fmt.Sprintf(" (%d wait for %s)", r.Limit, r.Name)
-	case locktable.AccessDenied:
+	case lockcmd.AccessDenied:
 		if r.Name != "" {
 			return " to " + r.Name
 		}
-	case locktable.QuotaExceeded, locktable.TooManyTokens:
+	case lockcmd.QuotaExceeded, lockcmd.TooManyTokens:
 		return fmt.Sprintf(" (limit %d)", r.Limit)
-	case locktable.StaleRequest:
+	case lockcmd.StaleRequest:
 		return fmt.Sprintf(" (floor %d)", r.Floor)
 	}
 	return ""
 }
 
-var violatedFields = map[locktable.CauseCode]string{
-	locktable.TTLNotAllowed: "ttl", locktable.LeaseNotAllowed: "lease", locktable.MaxHoldNotAllowed: "max_hold", locktable.MinHoldNotAllowed: "min_hold",
-	locktable.UpgradeNotAllowed: "mode",
+var violatedFields = map[lockcmd.CauseCode]string{
+	lockcmd.TTLNotAllowed: "ttl", lockcmd.LeaseNotAllowed: "lease", lockcmd.MaxHoldNotAllowed: "max_hold", lockcmd.MinHoldNotAllowed: "min_hold",
+	lockcmd.UpgradeNotAllowed: "mode",
 }
 
-var suspensionCauses = map[locktable.CauseCode]string{
-	locktable.SuspendedByFreeze: "freeze", locktable.SuspendedByMove: "move",
-	locktable.SuspendedByGracePeriod: "grace period", locktable.SuspendedByTombstone: "tombstone",
+var suspensionCauses = map[lockcmd.CauseCode]string{
+	lockcmd.SuspendedByFreeze: "freeze", lockcmd.SuspendedByMove: "move",
+	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone",
 }
 
-func formatCause(r locktable.Result) string {
+func formatCause(r lockcmd.Result) string {
 	switch c := r.Cause; {
 	case r.Err != nil:
 		return fmt.Sprintf(" (%v)", r.Err)
-	case r.Rejection == locktable.PolicyViolated:
+	case r.Rejection == lockcmd.PolicyViolated:
 		return fmt.Sprintf(" (%s %d %d %s)", nameOf(violatedFields, c.Code), c.Numbers[0], c.Numbers[1], c.Names[0])
-	case r.Rejection == locktable.SelfDeadlock:
+	case r.Rejection == lockcmd.SelfDeadlock:
 		return fmt.Sprintf(" (%s #%d)", c.Names[0], c.Numbers[0])
-	case r.Outcome == locktable.Suspended && c.Numbers[0] != 0:
+	case r.Outcome == lockcmd.Suspended && c.Numbers[0] != 0:
 		return fmt.Sprintf(", cause: %s until %s", nameOf(suspensionCauses, c.Code), time.Duration(c.Numbers[0])*time.Millisecond)
-	case r.Outcome == locktable.Suspended:
+	case r.Outcome == lockcmd.Suspended:
 		return ", cause: " + nameOf(suspensionCauses, c.Code)
 	case c != nil:
 		return fmt.Sprintf(" %v", *c)
@@ -171,11 +171,11 @@ func formatCause(r locktable.Result) string {
 	return ""
 }
 
-func formatEnd(reason locktable.EndReason, detail string) string {
-	if reason == locktable.NotEnded && detail == "" {
+func formatEnd(reason lockcmd.EndReason, detail string) string {
+	if reason == lockcmd.NotEnded && detail == "" {
 		return ""
 	}
-	if reason == locktable.NotEnded {
+	if reason == lockcmd.NotEnded {
 		return " (" + detail + ")"
 	}
 	s := nameOf(reasons, reason)
@@ -185,23 +185,23 @@ func formatEnd(reason locktable.EndReason, detail string) string {
 	return " (" + s + ")"
 }
 
-func formatBlockers(before string, r locktable.Result) string {
+func formatBlockers(before string, r lockcmd.Result) string {
 	var all []string
 	for _, b := range r.Blockers {
 		var s string
 		switch b.Kind {
-		case locktable.Holder:
+		case lockcmd.Holder:
 			s = fmt.Sprintf("%s (%s %s #%s)", owner(b.Session, b.Owner), b.Name, b.Mode, formatToken(int64(b.Grant)))
-		case locktable.Tombstone:
+		case lockcmd.Tombstone:
 			s = fmt.Sprintf("tombstone (%s %s #%s)", b.Name, b.Mode, formatToken(int64(b.Grant)))
-		case locktable.GracePeriod:
+		case lockcmd.GracePeriod:
 			s = fmt.Sprintf("grace period (%s for %s)", b.Name, formatMillis(b.Remaining))
-		case locktable.Frozen:
+		case lockcmd.Frozen:
 			s = fmt.Sprintf("freeze (%s %s: %s)", b.Name, b.Mode, b.Reason)
 			if b.ForMove {
 				s = fmt.Sprintf("drain (%s %s)", b.Name, b.Mode)
 			}
-		case locktable.WaiterAhead:
+		case lockcmd.WaiterAhead:
 			s = fmt.Sprintf("%s (%s %s waiting)", request(b.Session, b.Owner, b.Request), b.Name, b.Mode)
 		}
 		if b.Take > 0 {
@@ -218,7 +218,7 @@ func formatBlockers(before string, r locktable.Result) string {
 	return before + strings.Join(all, ", ")
 }
 
-func formatCycle(before string, steps []locktable.CycleStep) string {
+func formatCycle(before string, steps []lockcmd.CycleStep) string {
 	var all []string
 	for _, c := range steps {
 		all = append(all, fmt.Sprintf("%s waits for %s %s", request(c.Session, c.Owner, c.Request), c.Name, c.Mode))
@@ -230,37 +230,37 @@ func formatCycle(before string, steps []locktable.CycleStep) string {
 }
 
 // formatEvent formats an event as one output line.
-func formatEvent(e locktable.Event) string {
+func formatEvent(e lockcmd.Event) string {
 	sender := request(e.Session, e.Owner, e.Request)
 	g := "#" + formatToken(int64(e.Grant.ID))
 	switch e.Kind {
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		s := sender
 		if e.Converts != 0 {
 			s += " conversion of #" + formatToken(int64(e.Converts))
 		}
 		s += " " + nameOf(outcomes, e.Outcome)
-		if e.Outcome == locktable.Granted {
+		if e.Outcome == lockcmd.Granted {
 			s += formatEventGrant(e)
 		}
-		return s + formatCycle(": ", e.Cycle) + formatCause(locktable.Result{Outcome: e.Outcome, Cause: e.Cause}) + formatEnd(e.Ended, e.Detail)
-	case locktable.EventQueued:
+		return s + formatCycle(": ", e.Cycle) + formatCause(lockcmd.Result{Outcome: e.Outcome, Cause: e.Cause}) + formatEnd(e.Ended, e.Detail)
+	case lockcmd.EventQueued:
 		return sender + " queued"
-	case locktable.EventGranted, locktable.EventConverted:
+	case lockcmd.EventGranted, lockcmd.EventConverted:
 		return sender + " granted" + formatEventGrant(e)
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		return fmt.Sprintf("%s of %s ended%s", g, owner(e.Session, e.Owner), formatEnd(e.Ended, e.Detail))
-	case locktable.EventReleaseRequested:
+	case lockcmd.EventReleaseRequested:
 		notice := strings.Replace(fmt.Sprintf("%+v", *e.Grant.Notice), " Principal:}", "}", 1)
 		return fmt.Sprintf("%s of %s is asked to release %s", g, owner(e.Session, e.Owner), notice)
-	case locktable.EventSessionEnded:
+	case lockcmd.EventSessionEnded:
 		return owner(e.Session, "") + " ended" + formatEnd(e.Ended, e.Detail)
-	case locktable.EventDeadlock:
+	case lockcmd.EventDeadlock:
 		s := "deadlock" + formatCycle(": ", e.Cycle)
-		if e.Victim == (locktable.Index{}) {
+		if e.Victim == (lockcmd.Index{}) {
 			return s + "; resolved by reordering"
 		}
-		at := slices.IndexFunc(e.Cycle, func(c locktable.CycleStep) bool { return c.Arrival == e.Victim })
+		at := slices.IndexFunc(e.Cycle, func(c lockcmd.CycleStep) bool { return c.Arrival == e.Victim })
 		if at < 0 {
 			return s + "; victim outside the cycle"
 		}
@@ -270,7 +270,7 @@ func formatEvent(e locktable.Event) string {
 	return fmt.Sprintf("unknown kind %d", e.Kind)
 }
 
-func formatEventGrant(e locktable.Event) string {
+func formatEventGrant(e lockcmd.Event) string {
 	s := " #" + formatToken(int64(e.Grant.ID))
 	if int64(e.Grant.Token) != int64(e.Grant.ID) {
 		s += " token=#" + formatToken(int64(e.Grant.Token))
@@ -284,21 +284,21 @@ func formatEventGrant(e locktable.Event) string {
 	return s + formatDeadlines(e.Grant)
 }
 
-func owner(session locktable.SessionID, key string) string {
+func owner(session lockcmd.SessionID, key string) string {
 	if key == "" {
 		return fmt.Sprintf("s%d", session)
 	}
 	return fmt.Sprintf("s%d/%s", session, key)
 }
 
-func request(session locktable.SessionID, key string, id uint64) string {
+func request(session lockcmd.SessionID, key string, id uint64) string {
 	if id == 0 {
 		return owner(session, key)
 	}
 	return fmt.Sprintf("%s id=%d", owner(session, key), id)
 }
 
-func formatClaims(claims []locktable.Claim) string {
+func formatClaims(claims []lockcmd.Claim) string {
 	var all []string
 	for _, c := range claims {
 		if c.Take > 0 {
@@ -310,14 +310,14 @@ func formatClaims(claims []locktable.Claim) string {
 	return strings.Join(all, ", ")
 }
 
-func sameClaims(a, b []locktable.Claim) bool {
+func sameClaims(a, b []lockcmd.Claim) bool {
 	a, b = slices.Clone(a), slices.Clone(b)
-	order := func(a, b locktable.Claim) int { return strings.Compare(a.Name, b.Name) }
+	order := func(a, b lockcmd.Claim) int { return strings.Compare(a.Name, b.Name) }
 	slices.SortFunc(a, order)
 	return slices.Equal(a, b) && slices.IsSortedFunc(b, order)
 }
 
-func sessionDeadline(r locktable.Result) string {
+func sessionDeadline(r lockcmd.Result) string {
 	if r.SessionDeadline == 0 {
 		return fmt.Sprintf(" [s%d has ended]", r.Session)
 	}
@@ -326,7 +326,7 @@ func sessionDeadline(r locktable.Result) string {
 
 // formatToken formats a token as "epoch.counter", or in full if it is below those of epoch 1.
 func formatToken(t int64) string {
-	epoch, counter := t/1e6-locktable.EpochOrigin, t%1e6
+	epoch, counter := t/1e6-lockcmd.EpochOrigin, t%1e6
 	if epoch <= 0 {
 		return fmt.Sprint(t)
 	}
@@ -334,7 +334,7 @@ func formatToken(t int64) string {
 }
 
 // formatMillis formats a duration without trailing zero units, such as 1m, 1m30s or 250ms.
-func formatMillis(ms locktable.Millis) string {
+func formatMillis(ms lockcmd.Millis) string {
 	s := (time.Duration(ms) * time.Millisecond).String()
 	for _, zero := range []string{"m0s", "h0m"} {
 		if strings.HasSuffix(s, zero) {

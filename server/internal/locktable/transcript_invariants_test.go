@@ -5,27 +5,27 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // effectChecker verifies properties of results and events that must hold in every transcript.
 type effectChecker struct {
-	waiting map[locktable.Index]locktable.Event // HF-4.2: requests without a final outcome
-	granted map[locktable.GrantID]bool          // grants that have not ended
-	ended   map[locktable.SessionID]bool        // sessions that have ended
-	highest locktable.Token                     // HF-6.1
+	waiting map[lockcmd.Index]lockcmd.Event // HF-4.2: requests without a final outcome
+	granted map[lockcmd.GrantID]bool        // grants that have not ended
+	ended   map[lockcmd.SessionID]bool      // sessions that have ended
+	highest lockcmd.Token                   // HF-6.1
 }
 
 func newEffectChecker() effectChecker {
 	return effectChecker{
-		waiting: map[locktable.Index]locktable.Event{},
-		granted: map[locktable.GrantID]bool{},
-		ended:   map[locktable.SessionID]bool{},
+		waiting: map[lockcmd.Index]lockcmd.Event{},
+		granted: map[lockcmd.GrantID]bool{},
+		ended:   map[lockcmd.SessionID]bool{},
 	}
 }
 
 // checkResults verifies the results of a batch. before is the cluster time before the batch.
-func (r effectChecker) checkResults(batch locktable.Batch, before locktable.Millis, effects locktable.Effects) error {
+func (r effectChecker) checkResults(batch lockcmd.Batch, before lockcmd.Millis, effects lockcmd.Effects) error {
 	if effects.Index != batch.Index || effects.Time != max(before, batch.Stamp) {
 		return fmt.Errorf("effects have the wrong index or time: %d, %d", effects.Index, effects.Time)
 	}
@@ -33,7 +33,7 @@ func (r effectChecker) checkResults(batch locktable.Batch, before locktable.Mill
 		return fmt.Errorf("wrong number of results: %d", len(effects.Results))
 	}
 	for i, result := range effects.Results {
-		if at := (locktable.Index{Entry: batch.Index, Offset: uint32(i)}); result.At != at {
+		if at := (lockcmd.Index{Entry: batch.Index, Offset: uint32(i)}); result.At != at {
 			return fmt.Errorf("result %d is at %v (HF-2.9)", i, result.At)
 		}
 		if err := r.checkHasEvent(batch.Commands[i], result, effects.Events); err != nil {
@@ -43,11 +43,11 @@ func (r effectChecker) checkResults(batch locktable.Batch, before locktable.Mill
 	return nil
 }
 
-func (r *effectChecker) check(batch locktable.Batch, before locktable.Millis, effects locktable.Effects) error {
+func (r *effectChecker) check(batch lockcmd.Batch, before lockcmd.Millis, effects lockcmd.Effects) error {
 	if err := r.checkResults(batch, before, effects); err != nil {
 		return err
 	}
-	last := locktable.Index{Entry: batch.Index}
+	last := lockcmd.Index{Entry: batch.Index}
 	for i, e := range effects.Events {
 		if e.At.Entry != batch.Index || e.At.Offset < last.Offset {
 			return fmt.Errorf("event %d is at %v after %v (HF-2.9)", i, e.At, last)
@@ -61,25 +61,25 @@ func (r *effectChecker) check(batch locktable.Batch, before locktable.Millis, ef
 }
 
 // checkHasEvent verifies that a new Queued or Granted result has a matching event.
-func (r effectChecker) checkHasEvent(c locktable.Command, result locktable.Result, events []locktable.Event) error {
-	kinds := map[locktable.Outcome][]locktable.EventKind{
-		locktable.Queued: {locktable.EventQueued},
-		locktable.Granted: {
-			locktable.EventGranted, locktable.EventConverted, locktable.EventOutcome,
+func (r effectChecker) checkHasEvent(c lockcmd.Command, result lockcmd.Result, events []lockcmd.Event) error {
+	kinds := map[lockcmd.Outcome][]lockcmd.EventKind{
+		lockcmd.Queued: {lockcmd.EventQueued},
+		lockcmd.Granted: {
+			lockcmd.EventGranted, lockcmd.EventConverted, lockcmd.EventOutcome,
 		},
 	}[result.Outcome]
 	if kinds == nil || result.First != 0 {
 		return nil
 	}
-	if convert, ok := c.(*locktable.Convert); ok && result.Outcome == locktable.Granted {
+	if convert, ok := c.(*lockcmd.Convert); ok && result.Outcome == lockcmd.Granted {
 		if same := result.Grant.ID == convert.Grant; !same {
 			return errors.New("conversion returned a different grant")
 		}
 		return nil
 	}
-	found := slices.ContainsFunc(events, func(e locktable.Event) bool {
+	found := slices.ContainsFunc(events, func(e lockcmd.Event) bool {
 		return slices.Contains(kinds, e.Kind) && e.Session == result.Session &&
-			(result.Outcome == locktable.Granted || e.Arrival == result.Arrival)
+			(result.Outcome == lockcmd.Granted || e.Arrival == result.Arrival)
 	})
 	_, known := r.waiting[result.Arrival]
 	if !found && !known {
@@ -88,9 +88,9 @@ func (r effectChecker) checkHasEvent(c locktable.Command, result locktable.Resul
 	return nil
 }
 
-func (r *effectChecker) checkEvent(e locktable.Event) error {
+func (r *effectChecker) checkEvent(e lockcmd.Event) error {
 	switch e.Kind {
-	case locktable.EventQueued:
+	case lockcmd.EventQueued:
 		for arrival, w := range r.waiting {
 			if arrival == e.Arrival || e.Request != 0 && w.Session == e.Session && w.Request == e.Request {
 				return errors.New("queued twice (HF-7.1)")
@@ -98,7 +98,7 @@ func (r *effectChecker) checkEvent(e locktable.Event) error {
 		}
 		r.waiting[e.Arrival] = e
 		return nil
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		queued, ok := r.waiting[e.Arrival]
 		if !ok {
 			return errors.New("outcome for a request that is not waiting (HF-4.2)")
@@ -108,17 +108,17 @@ func (r *effectChecker) checkEvent(e locktable.Event) error {
 			queued.Converts != e.Converts || !slices.Equal(queued.Claims, e.Claims) {
 			return fmt.Errorf("outcome does not match the queued request %+v", queued)
 		}
-		if e.Outcome == locktable.Granted {
+		if e.Outcome == lockcmd.Granted {
 			return r.checkGrant(e)
 		}
-	case locktable.EventGranted, locktable.EventConverted:
+	case lockcmd.EventGranted, lockcmd.EventConverted:
 		return r.checkGrant(e)
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		if !r.granted[e.Grant.ID] {
 			return errors.New("an unknown grant ended")
 		}
 		delete(r.granted, e.Grant.ID)
-	case locktable.EventSessionEnded:
+	case lockcmd.EventSessionEnded:
 		if r.ended[e.Session] {
 			return errors.New("a session ended twice")
 		}
@@ -128,7 +128,7 @@ func (r *effectChecker) checkEvent(e locktable.Event) error {
 }
 
 // checkGrant checks a grant that is new, re-entered or converted (HF-6.1, HF-6.3).
-func (r *effectChecker) checkGrant(e locktable.Event) error {
+func (r *effectChecker) checkGrant(e lockcmd.Event) error {
 	g := e.Grant
 	isNew := int64(g.Token) == int64(g.ID) && !r.granted[g.ID]
 	switch {
@@ -146,24 +146,24 @@ func (r *effectChecker) checkGrant(e locktable.Event) error {
 
 // impliedByResult reports whether an event only repeats its command's result. Transcripts omit such
 // events.
-func impliedByResult(results []locktable.Result, commands []locktable.Command, e locktable.Event) bool {
+func impliedByResult(results []lockcmd.Result, commands []lockcmd.Command, e lockcmd.Event) bool {
 	if int(e.At.Offset) >= len(results) {
 		return false
 	}
 	r, c := results[e.At.Offset], commands[e.At.Offset]
 	switch e.Kind {
-	case locktable.EventQueued:
+	case lockcmd.EventQueued:
 		return true
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		return e.Arrival == e.At && e.Outcome == r.Outcome
-	case locktable.EventGranted, locktable.EventConverted:
-		return r.Outcome == locktable.Granted && r.Grant.ID == e.Grant.ID
-	case locktable.EventGrantEnded:
-		release, ok := c.(*locktable.Release)
-		return ok && release.Grant == e.Grant.ID && r.Outcome == locktable.Done
-	case locktable.EventSessionEnded:
-		end, ok := c.(*locktable.CloseSession)
-		return ok && end.Session == e.Session && r.Outcome == locktable.Done
+	case lockcmd.EventGranted, lockcmd.EventConverted:
+		return r.Outcome == lockcmd.Granted && r.Grant.ID == e.Grant.ID
+	case lockcmd.EventGrantEnded:
+		release, ok := c.(*lockcmd.Release)
+		return ok && release.Grant == e.Grant.ID && r.Outcome == lockcmd.Done
+	case lockcmd.EventSessionEnded:
+		end, ok := c.(*lockcmd.CloseSession)
+		return ok && end.Session == e.Session && r.Outcome == lockcmd.Done
 	}
 	return false
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // inputLine is a parsed transcript line: a verb, positional arguments and named options. Its
@@ -81,7 +81,7 @@ func (in *inputLine) number(option string, fallback int64) int64 {
 	return n
 }
 
-func (in *inputLine) millis(option string) locktable.Millis {
+func (in *inputLine) millis(option string) lockcmd.Millis {
 	value := in.text(option, "")
 	if value == "" {
 		return 0
@@ -97,14 +97,14 @@ func (in *inputLine) checkConsumed() error {
 	return in.err
 }
 
-func parseMillis(text string, err *error) locktable.Millis {
+func parseMillis(text string, err *error) lockcmd.Millis {
 	d, parseErr := time.ParseDuration(text)
 	*err = cmp.Or(*err, parseErr)
 	return d.Milliseconds()
 }
 
 // command converts a line into a lock table command.
-func (s *script) command(in *inputLine) (locktable.Command, error) {
+func (s *script) command(in *inputLine) (lockcmd.Command, error) {
 	c := s.read(in)
 	if c == nil {
 		return nil, fmt.Errorf("unknown verb %q", in.verb)
@@ -112,33 +112,33 @@ func (s *script) command(in *inputLine) (locktable.Command, error) {
 	return c, in.err
 }
 
-func (s *script) read(in *inputLine) locktable.Command {
+func (s *script) read(in *inputLine) lockcmd.Command {
 	switch in.verb {
 	case "open":
 		in.next() // the session name is only documentation
 		principal, groups := s.sender(in, 0)
-		return &locktable.OpenSession{
-			Principal: principal, Groups: groups, Namespace: in.text("ns", locktable.DefaultNamespace),
+		return &lockcmd.OpenSession{
+			Principal: principal, Groups: groups, Namespace: in.text("ns", lockcmd.DefaultNamespace),
 			TTL: cmp.Or(in.millis("ttl"), 30_000), Metadata: in.text("meta", ""), Nonce: in.text("nonce", ""),
 		}
 	case "renew":
 		id := s.session(in, in.next())
 		principal, groups := s.sender(in, id)
-		return &locktable.RenewSession{Principal: principal, Groups: groups, Session: id, Acked: uint64(in.number("acked", 0))}
+		return &lockcmd.RenewSession{Principal: principal, Groups: groups, Session: id, Acked: uint64(in.number("acked", 0))}
 	case "close":
 		id := s.session(in, in.next())
 		principal, groups := s.sender(in, id)
-		return &locktable.CloseSession{
+		return &lockcmd.CloseSession{
 			Principal: principal, Groups: groups, Session: id, Abandon: in.flag("abandon"),
 		}
 	case "acquire":
 		return s.acquire(in)
 	case "release":
 		caller, _ := s.caller(in)
-		return &locktable.Release{Caller: caller, Grant: grant(in), Namespace: in.text("ns", ""), WaiveMinHold: in.flag("no-min-hold")}
+		return &lockcmd.Release{Caller: caller, Grant: grant(in), Namespace: in.text("ns", ""), WaiveMinHold: in.flag("no-min-hold")}
 	case "renew-lease":
 		caller, _ := s.caller(in)
-		return &locktable.Renew{
+		return &lockcmd.Renew{
 			Caller: caller, Grant: grant(in), Namespace: in.text("ns", ""), Lease: in.millis("lease"), MinHold: in.millis("min-hold"),
 			ShortenAfter: uint64(in.number("shorten-after", 0)),
 		}
@@ -146,46 +146,46 @@ func (s *script) read(in *inputLine) locktable.Command {
 		return s.convert(in)
 	case "cancel":
 		caller, _ := s.caller(in)
-		c := &locktable.Cancel{Caller: caller}
+		c := &lockcmd.Cancel{Caller: caller}
 		if in.has("nonce") {
-			c.Namespace, c.Nonce = in.text("ns", locktable.DefaultNamespace), in.text("nonce", "")
+			c.Namespace, c.Nonce = in.text("ns", lockcmd.DefaultNamespace), in.text("nonce", "")
 		}
 		return c
 	case "limits":
-		d := locktable.DefaultLimits
-		return &locktable.SetLimits{Limits: locktable.Limits{
+		d := lockcmd.DefaultLimits
+		return &lockcmd.SetLimits{Limits: lockcmd.Limits{
 			WaitersPerName:       uint32(in.number("waiters", int64(d.WaitersPerName))),
 			GrantsPerSession:     uint32(in.number("grants", int64(d.GrantsPerSession))),
 			SessionsPerPrincipal: uint32(in.number("sessions", int64(d.SessionsPerPrincipal))),
 		}}
 	case "memory":
-		return &locktable.SetMemoryFull{Full: in.next() == "full"}
+		return &lockcmd.SetMemoryFull{Full: in.next() == "full"}
 	case "capacity":
-		return &locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: uint64(in.number("bytes", 0)), MinShare: uint64(in.number("min-share", 0))}}
+		return &lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: uint64(in.number("bytes", 0)), MinShare: uint64(in.number("min-share", 0))}}
 	case "semantics":
-		return &locktable.SetSemantics{Version: uint32(in.parseInt(in.next()))}
+		return &lockcmd.SetSemantics{Version: uint32(in.parseInt(in.next()))}
 	case "term":
-		c := &locktable.BeginTerm{TokenFloor: uint64(in.number("floor", 0)), GracePeriod: in.millis("grace")}
+		c := &lockcmd.BeginTerm{TokenFloor: uint64(in.number("floor", 0)), GracePeriod: in.millis("grace")}
 		if in.text("start", "") == "new" {
-			c.StartGrace = locktable.GraceOfNewCluster
+			c.StartGrace = lockcmd.GraceOfNewCluster
 		}
 		return c
 	case "bootstrap":
-		return &locktable.Bootstrap{ClusterID: "second", TokenFloor: uint64(in.number("floor", 0))}
+		return &lockcmd.Bootstrap{ClusterID: "second", TokenFloor: uint64(in.number("floor", 0))}
 	case "epoch":
-		return &locktable.Recover{Epoch: uint32(in.parseInt(in.next())), Grace: in.millis("grace")}
+		return &lockcmd.Recover{Epoch: uint32(in.parseInt(in.next())), Grace: in.millis("grace")}
 	case "shard", "attach", "reconcile", "place":
 		return shardingCommand(in)
 	}
 	return s.adminCommand(in)
 }
 
-func (s *script) acquire(in *inputLine) locktable.Command {
+func (s *script) acquire(in *inputLine) lockcmd.Command {
 	caller, owner := s.caller(in)
-	c := &locktable.Acquire{
+	c := &lockcmd.Acquire{
 		Caller: caller, Owner: owner, Claims: claims(in),
 		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)),
-		GrantOptions: locktable.GrantOptions{
+		GrantOptions: lockcmd.GrantOptions{
 			Lease: in.millis("lease"), MaxHold: in.millis("max-hold"), LockDelay: in.millis("delay"),
 			Metadata: in.text("meta", ""), MinHold: in.millis("min-hold"), NotifyContention: in.text("notify", "") == "contention",
 		},
@@ -193,7 +193,7 @@ func (s *script) acquire(in *inputLine) locktable.Command {
 	}
 	c.Parents, c.Enclosing = s.grantRefs(in, "in"), s.grantRefs(in, "under")
 	if caller.Session == 0 {
-		c.Namespace = in.text("ns", locktable.DefaultNamespace)
+		c.Namespace = in.text("ns", lockcmd.DefaultNamespace)
 		c.TTL = cmp.Or(in.millis("ttl"), 30_000)
 		c.Nonce = in.text("nonce", "")
 	}
@@ -201,9 +201,9 @@ func (s *script) acquire(in *inputLine) locktable.Command {
 }
 
 // convert reads "convert s1 #1 [name] mode"; the mode none drops the name.
-func (s *script) convert(in *inputLine) locktable.Command {
+func (s *script) convert(in *inputLine) lockcmd.Command {
 	caller, _ := s.caller(in)
-	c := &locktable.Convert{
+	c := &lockcmd.Convert{
 		Caller: caller, Grant: grant(in), Parents: s.grantRefs(in, "in"), Namespace: in.text("ns", ""),
 		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)), OnDeadlock: onDeadlock(in),
 	}
@@ -221,9 +221,9 @@ func (s *script) convert(in *inputLine) locktable.Command {
 }
 
 // caller reads "s1", "s1/owner" or "-" (sessionless), and the id, acked and principal options.
-func (s *script) caller(in *inputLine) (locktable.Caller, string) {
+func (s *script) caller(in *inputLine) (lockcmd.Caller, string) {
 	sender, owner, _ := strings.Cut(in.next(), "/")
-	c := locktable.Caller{
+	c := lockcmd.Caller{
 		Request: uint64(in.number("id", 0)), Acked: uint64(in.number("acked", 0)),
 	}
 	if sender != "-" {
@@ -235,9 +235,9 @@ func (s *script) caller(in *inputLine) (locktable.Caller, string) {
 
 // session reads "s7". For an acquire, it first opens any missing sessions up to s7, unless the name
 // ends in "!".
-func (s *script) session(in *inputLine, word string) locktable.SessionID {
+func (s *script) session(in *inputLine, word string) lockcmd.SessionID {
 	word, literal := strings.CutSuffix(word, "!")
-	id := locktable.SessionID(in.parseInt(strings.TrimPrefix(word, "s")))
+	id := lockcmd.SessionID(in.parseInt(strings.TrimPrefix(word, "s")))
 	if !strings.HasPrefix(word, "s") {
 		in.err = cmp.Or(in.err, fmt.Errorf("invalid session %q", word))
 	}
@@ -247,21 +247,21 @@ func (s *script) session(in *inputLine, word string) locktable.SessionID {
 	return id
 }
 
-func (s *script) sender(in *inputLine, id locktable.SessionID) (principal string, groups []string) {
+func (s *script) sender(in *inputLine, id lockcmd.SessionID) (principal string, groups []string) {
 	return in.sender(cmp.Or(s.principals[id], "alice"))
 }
 
 // grant reads "#7", or "#2.7" for epoch 2.
-func grant(in *inputLine) locktable.GrantID {
+func grant(in *inputLine) lockcmd.GrantID {
 	word, ok := strings.CutPrefix(in.next(), "#")
 	if !ok {
 		in.err = cmp.Or(in.err, errors.New("missing grant ID"))
 	}
 	epoch, counter, both := strings.Cut(word, ".")
 	if !both {
-		return locktable.GrantID(in.parseInt(word))
+		return lockcmd.GrantID(in.parseInt(word))
 	}
-	return locktable.GrantID((locktable.EpochOrigin+in.parseInt(epoch))*1e6 + in.parseInt(counter))
+	return lockcmd.GrantID((lockcmd.EpochOrigin+in.parseInt(epoch))*1e6 + in.parseInt(counter))
 }
 
 func (in *inputLine) parseInt(word string) int64 {
@@ -276,24 +276,24 @@ func (in *inputLine) rest() string {
 	return text
 }
 
-var modes = map[string]locktable.Mode{
-	"IS": locktable.IS, "IX": locktable.IX, "S": locktable.S, "SIX": locktable.SIX, "X": locktable.X,
+var modes = map[string]lockcmd.Mode{
+	"IS": lockcmd.IS, "IX": lockcmd.IX, "S": lockcmd.S, "SIX": lockcmd.SIX, "X": lockcmd.X,
 }
 
 func isMode(word string) bool { _, ok := modes[word]; return ok }
 
 // claims reads "a S b c IX". The default mode is X.
-func claims(in *inputLine) []locktable.Claim {
-	var all []locktable.Claim
+func claims(in *inputLine) []lockcmd.Claim {
+	var all []lockcmd.Claim
 	for len(in.args) > 0 {
-		claim := locktable.Claim{Name: in.next(), Mode: locktable.X}
+		claim := lockcmd.Claim{Name: in.next(), Mode: lockcmd.X}
 		if len(in.args) > 0 && isMode(in.args[0]) {
 			claim.Mode = modes[in.next()]
 		}
 		if len(in.args) > 0 {
 			var take, permits uint32
 			if _, err := fmt.Sscanf(in.args[0], "%d/%d", &take, &permits); err == nil {
-				claim.Mode, claim.Take, claim.Permits = locktable.IX, take, permits
+				claim.Mode, claim.Take, claim.Permits = lockcmd.IX, take, permits
 				in.next()
 			}
 		}
@@ -302,18 +302,18 @@ func claims(in *inputLine) []locktable.Claim {
 	return all
 }
 
-func onDeadlock(in *inputLine) locktable.DeadlockAction {
+func onDeadlock(in *inputLine) lockcmd.DeadlockAction {
 	if in.text("deadlock", "abort") == "release" {
-		return locktable.ReleaseOwner
+		return lockcmd.ReleaseOwner
 	}
-	return locktable.AbortWait
+	return lockcmd.AbortWait
 }
 
 // grantRefs reads an option such as "in=#1,s2#5".
-func (s *script) grantRefs(in *inputLine, option string) (refs []locktable.GrantRef) {
+func (s *script) grantRefs(in *inputLine, option string) (refs []lockcmd.GrantRef) {
 	for _, ref := range strings.FieldsFunc(in.text(option, ""), func(r rune) bool { return r == ',' }) {
 		session, id, _ := strings.Cut(ref, "#")
-		parent := locktable.GrantRef{Grant: locktable.GrantID(in.parseInt(id))}
+		parent := lockcmd.GrantRef{Grant: lockcmd.GrantID(in.parseInt(id))}
 		if session != "" {
 			parent.Session = s.session(in, session)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -14,14 +15,14 @@ type script struct {
 	tokenFloor uint64 // 0 keeps the tokens of most transcripts short
 
 	mode    runMode
-	tuning  locktable.Tuning
+	tuning  lockcmd.Tuning
 	table   *locktable.Table // nil until the first entry
 	replica *locktable.Table // applies the same entries and must have the same hash
 
-	clock      locktable.Millis // stamp of the next entry
-	index      uint64           // index of the last entry
-	opened     locktable.SessionID
-	principals map[locktable.SessionID]string
+	clock      lockcmd.Millis // stamp of the next entry
+	index      uint64         // index of the last entry
+	opened     lockcmd.SessionID
+	principals map[lockcmd.SessionID]string
 	deadlines  bool            // print the session deadline with each result
 	quiet      bool            // skip mode.afterEntry, to speed up bulk setup
 	draft      policy.Document // for the next policy command
@@ -31,8 +32,8 @@ type script struct {
 func newScript(mode runMode) *script {
 	return &script{
 		mode:       mode,
-		tuning:     locktable.DefaultTuning,
-		principals: map[locktable.SessionID]string{},
+		tuning:     lockcmd.DefaultTuning,
+		principals: map[lockcmd.SessionID]string{},
 		checker:    newEffectChecker(),
 	}
 }
@@ -102,7 +103,7 @@ func (s *script) line(line string) ([]string, error) {
 	if err := in.checkConsumed(); err != nil {
 		return nil, err
 	}
-	return s.apply(stamp, []locktable.Command{command})
+	return s.apply(stamp, []lockcmd.Command{command})
 }
 
 // batch runs the commands between "batch" and "end" in one entry.
@@ -111,7 +112,7 @@ func (s *script) batch(first string, lines []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var commands []locktable.Command
+	var commands []lockcmd.Command
 	for _, line := range lines {
 		in, err := parse(line)
 		if err != nil {
@@ -199,7 +200,7 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 
 // stamp returns the stamp for a line's entry. "advance 5s" and "after=5s" move the script's clock,
 // while "stamp=5s" overrides it for one entry.
-func (s *script) stamp(in *inputLine) (locktable.Millis, error) {
+func (s *script) stamp(in *inputLine) (lockcmd.Millis, error) {
 	if in.has("stamp") {
 		return in.millis("stamp"), in.err
 	}
@@ -214,7 +215,7 @@ func (s *script) stamp(in *inputLine) (locktable.Millis, error) {
 func (s *script) ensureTable() *locktable.Table {
 	if s.table == nil {
 		s.table, s.replica = s.mode.make(s.tuning), s.mode.make(s.tuning)
-		boot := []locktable.Command{&locktable.Bootstrap{ClusterID: "transcript", TokenFloor: s.tokenFloor}}
+		boot := []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "transcript", TokenFloor: s.tokenFloor}}
 		if out, err := s.apply(0, boot); err != nil || len(out) != 1 || out[0] != "done" {
 			panic(fmt.Sprintf("bootstrap: %v, %v", out, err))
 		}
@@ -223,12 +224,12 @@ func (s *script) ensureTable() *locktable.Table {
 }
 
 // open opens default sessions until the given one exists.
-func (s *script) open(number locktable.SessionID) error {
+func (s *script) open(number lockcmd.SessionID) error {
 	for s.opened < number {
-		c := &locktable.OpenSession{
-			Principal: "alice", Groups: adminGroups, Namespace: locktable.DefaultNamespace, TTL: 30_000,
+		c := &lockcmd.OpenSession{
+			Principal: "alice", Groups: adminGroups, Namespace: lockcmd.DefaultNamespace, TTL: 30_000,
 		}
-		if _, err := s.apply(s.clock, []locktable.Command{c}); err != nil {
+		if _, err := s.apply(s.clock, []lockcmd.Command{c}); err != nil {
 			return err
 		}
 	}
@@ -237,12 +238,12 @@ func (s *script) open(number locktable.SessionID) error {
 
 // apply applies and checks one entry. It returns a line for each result, followed by the events
 // that the results do not imply.
-func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]string, error) {
+func (s *script) apply(stamp lockcmd.Millis, commands []lockcmd.Command) ([]string, error) {
 	s.ensureTable()
 	s.index++
-	batch := locktable.Batch{Index: s.index, Stamp: stamp, Version: s.table.SemanticsVersion(), Commands: commands}
+	batch := lockcmd.Batch{Index: s.index, Stamp: stamp, Version: s.table.SemanticsVersion(), Commands: commands}
 	for _, c := range commands {
-		if _, ok := c.(*locktable.BeginTerm); ok {
+		if _, ok := c.(*lockcmd.BeginTerm); ok {
 			batch.Version = c.MinVersion()
 		}
 	}
@@ -267,7 +268,7 @@ func (s *script) apply(stamp locktable.Millis, commands []locktable.Command) ([]
 
 	var out []string
 	for i, r := range effects.Results {
-		if r.Session > s.opened && r.Outcome != locktable.Rejected {
+		if r.Session > s.opened && r.Outcome != lockcmd.Rejected {
 			s.opened = r.Session
 			s.principals[r.Session], _ = commands[i].Sender()
 		}

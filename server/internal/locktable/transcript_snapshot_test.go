@@ -5,12 +5,13 @@ import (
 	"fmt"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // snapshotMode replaces the table with a restored copy after every entry. It also keeps a snapshot
 // open across each entry and checks that it still has the earlier state.
 type snapshotMode struct {
-	tuning locktable.Tuning
+	tuning lockcmd.Tuning
 	open   map[*locktable.Table]pending
 }
 
@@ -19,7 +20,7 @@ type pending struct {
 	hash     uint64
 }
 
-func (k *snapshotMode) make(tuning locktable.Tuning) *locktable.Table {
+func (k *snapshotMode) make(tuning lockcmd.Tuning) *locktable.Table {
 	k.tuning, k.open = tuning, map[*locktable.Table]pending{}
 	return locktable.NewWithTuning(tuning)
 }

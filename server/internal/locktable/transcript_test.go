@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var update = flag.Bool("update", false, "rewrite the outputs in testdata; review the difference")
@@ -111,13 +112,13 @@ func (c transcript) run(t *testing.T, path string, mode runMode, rewritten *stri
 
 // runMode creates a script's tables, and checks or replaces the table after each entry.
 type runMode interface {
-	make(locktable.Tuning) *locktable.Table
+	make(lockcmd.Tuning) *locktable.Table
 	afterEntry(*locktable.Table) (*locktable.Table, error)
 }
 
 type directMode struct{}
 
-func (*directMode) make(tuning locktable.Tuning) *locktable.Table {
+func (*directMode) make(tuning lockcmd.Tuning) *locktable.Table {
 	return locktable.NewWithTuning(tuning)
 }
 

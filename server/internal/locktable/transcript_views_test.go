@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // view runs a query that calls one of the table's views (HF-9.1, HF-9.2, HF-8.5).
@@ -12,14 +13,14 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 	t := s.ensureTable()
 	switch in.verb {
 	case "view":
-		ns := in.text("ns", locktable.DefaultNamespace)
+		ns := in.text("ns", lockcmd.DefaultNamespace)
 		out = formatLock(t.Lock(ns, in.next()))
 	case "covered":
-		for _, step := range t.CoveredBy(in.text("ns", locktable.DefaultNamespace), in.next()) {
-			out = append(out, formatBlockers("by ", locktable.Result{Blockers: []locktable.Blocker{step.Blocker}, BlockersTotal: 1}))
+		for _, step := range t.CoveredBy(in.text("ns", lockcmd.DefaultNamespace), in.next()) {
+			out = append(out, formatBlockers("by ", lockcmd.Result{Blockers: []lockcmd.Blocker{step.Blocker}, BlockersTotal: 1}))
 		}
 	case "list":
-		ns, after := in.text("ns", locktable.DefaultNamespace), in.text("after", "")
+		ns, after := in.text("ns", lockcmd.DefaultNamespace), in.text("after", "")
 		locks, more := t.Locks(ns, in.next(), after, int(in.number("limit", 1000)))
 		for _, l := range locks {
 			out = append(out, fmt.Sprintf("%s: %d held, %d waiting, %d tombstones",
@@ -27,7 +28,7 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 		}
 		out = andMore(out, more)
 	case "sessions":
-		ns, after := in.text("ns", locktable.DefaultNamespace), locktable.SessionID(in.number("after", 0))
+		ns, after := in.text("ns", lockcmd.DefaultNamespace), lockcmd.SessionID(in.number("after", 0))
 		sessions, more := t.Sessions(ns, after, int(in.number("limit", 1000)))
 		for _, v := range sessions {
 			out = append(out, formatSession(v))
@@ -38,13 +39,13 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 		if id := uint64(in.number("id", 0)); id != 0 {
 			out = formatExplanation(t.ExplainRequest(s.session(in, in.next()), id, limit))
 		} else {
-			ns := in.text("ns", locktable.DefaultNamespace)
+			ns := in.text("ns", lockcmd.DefaultNamespace)
 			out = formatExplanation(t.ExplainLock(ns, in.next(), limit))
 		}
 	case "deadlocks":
-		ns := in.text("ns", locktable.DefaultNamespace)
+		ns := in.text("ns", lockcmd.DefaultNamespace)
 		for _, d := range t.Deadlocks(ns, int(in.number("limit", 1000))) {
-			e := locktable.Event{Kind: locktable.EventDeadlock, Cycle: d.Cycle, Victim: d.Victim}
+			e := lockcmd.Event{Kind: lockcmd.EventDeadlock, Cycle: d.Cycle, Victim: d.Victim}
 			out = append(out, "at "+formatMillis(d.Time)+" "+formatEvent(e))
 		}
 	default:
@@ -107,7 +108,7 @@ func formatExplanation(e locktable.Explanation) []string {
 	}
 	out := []string{formatWaiter(e.Waiter)}
 	for _, step := range e.Steps {
-		one := locktable.Result{Blockers: []locktable.Blocker{step.Blocker}, BlockersTotal: 1}
+		one := lockcmd.Result{Blockers: []lockcmd.Blocker{step.Blocker}, BlockersTotal: 1}
 		line := strings.Repeat("  ", step.Distance) + formatBlockers("behind ", one) + " since " + formatMillis(step.Since)
 		if step.Blocker.Session != 0 {
 			line += " session until " + formatMillis(step.SessionDeadline)

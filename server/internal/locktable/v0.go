@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Semantics version 0 (HF-10.20).
@@ -14,29 +16,28 @@ import (
 // that holds such data therefore has version 0, in which it reproduces that commit's state byte for byte:
 //
 //	snapshot or Bootstrap of 9e9b5447    version 0    same hashes as in that commit, also in a backup's archive
-//	SetSemantics from a new leader       leaveV0      the same state at the same index on every replica
+//	lockcmd.SetSemantics from a new leader       leaveV0      the same state at the same index on every replica
 //
 // Version 0 only replays. No client is served in it. The files v0*.go have the old rules and encoding, and every
 // other place that differs contains "V0". TestV0ReproducesRecordedStates compares them with the real commit.
 
 const (
 	// minTokenFloor is the lowest token floor of a Bootstrap. That of 9e9b5447 has none, so its tokens start at 1.
-	minTokenFloor = EpochOrigin * tokensPerEpoch
-	// epochShiftV0 gives the first token after a recovery by 9e9b5447, which is above 2^53.
-	epochShiftV0 = 31
-	maxEpochV0   = 1<<31 - 1
+	minTokenFloor = lockcmd.EpochOrigin * lockcmd.TokensPerEpoch
+
+	maxEpochV0 = 1<<31 - 1
 
 	// versionAfterV0 is the version that a migration activates. 9e9b5447 refuses its entries as too new.
-	versionAfterV0 = version2
+	versionAfterV0 = lockcmd.Version2
 )
 
 func (t *Table) isV0() bool { return t.globals.version == 0 }
 
 // DetectV0 switches a new table to version 0 if the commands, which the caller is about to apply, have a Bootstrap
 // of 9e9b5447.
-func (t *Table) DetectV0(commands []Command) {
-	if t.globals.clusterID == "" && slices.ContainsFunc(commands, func(c Command) bool {
-		first, ok := c.(*Bootstrap)
+func (t *Table) DetectV0(commands []lockcmd.Command) {
+	if t.globals.clusterID == "" && slices.ContainsFunc(commands, func(c lockcmd.Command) bool {
+		first, ok := c.(*lockcmd.Bootstrap)
 		return ok && first.TokenFloor == 0
 	}) {
 		t.enterV0()
@@ -49,11 +50,11 @@ func (t *Table) enterV0() {
 }
 
 // Migration returns the command that ends version 0, or nil if the table has another version.
-func (t *Table) Migration() *SetSemantics {
+func (t *Table) Migration() *lockcmd.SetSemantics {
 	if !t.isV0() {
 		return nil
 	}
-	return &SetSemantics{Version: versionAfterV0}
+	return &lockcmd.SetSemantics{Version: versionAfterV0}
 }
 
 // checkMigratedCopy is CheckInvariants for version 0, whose states have other invariants.
@@ -66,7 +67,7 @@ func (t *Table) checkMigratedCopy() error {
 	if err != nil {
 		return err
 	}
-	migrated.Apply(Batch{Index: t.Index() + 1, Stamp: t.Time(), Version: versionAfterV0, Commands: []Command{t.Migration()}})
+	migrated.Apply(lockcmd.Batch{Index: t.Index() + 1, Stamp: t.Time(), Version: versionAfterV0, Commands: []lockcmd.Command{t.Migration()}})
 	if migrated.isV0() {
 		return errors.New("the state cannot be migrated")
 	}
@@ -81,13 +82,13 @@ func (t *Table) leaveV0() {
 		t.store.touch(e.header())
 		t.countV0(e, -1)
 	}
-	t.globals.version, t.store.v0 = initialVersion, false
+	t.globals.version, t.store.v0 = lockcmd.InitialVersion, false
 	for e := range t.store.all {
 		if r, ok := e.(*request); ok && r.suspension >= frozenV0 {
 			r.suspension = byFreeze // the review below tells a freeze from a move
 		}
 		t.countV0(e, +1)
-		if g, ok := e.(*grant); ok && g.ended == NotEnded && g.mayLeaveTombstone() {
+		if g, ok := e.(*grant); ok && g.ended == lockcmd.NotEnded && g.MayLeaveTombstone() {
 			t.reserve(g, g.missingReservation())
 		}
 	}
@@ -139,20 +140,17 @@ func (st *entityStore) all(yield func(entity) bool) {
 	}
 }
 
-// IsV0Token reports whether a token descends from a recovery by 9e9b5447.
-func IsV0Token(token uint64) bool { return token >= 1<<53 && token < 1<<62 }
-
 // hasV0Tokens reports whether epochs map to tokens as in 9e9b5447. A cluster that has issued such tokens keeps that
 // scale for good, because its tokens would otherwise fall.
-func (t *Table) hasV0Tokens() bool { return IsV0Token(t.globals.tokenCounter) }
+func (t *Table) hasV0Tokens() bool { return lockcmd.IsV0Token(t.globals.tokenCounter) }
 
 // onTokenScale converts a Unix time in microseconds to a token floor on the scale of this table.
 func (t *Table) onTokenScale(now uint64) uint64 {
 	if !t.hasV0Tokens() || now < minTokenFloor {
 		return now
 	}
-	epoch := min(now/tokensPerEpoch-EpochOrigin, maxEpochV0)
-	return FirstV0Token(uint32(epoch)) - 1 + now%tokensPerEpoch
+	epoch := min(now/lockcmd.TokensPerEpoch-lockcmd.EpochOrigin, maxEpochV0)
+	return lockcmd.FirstV0Token(uint32(epoch)) - 1 + now%lockcmd.TokensPerEpoch
 }
 
 // tokenTime is the inverse of onTokenScale for the token counter.
@@ -161,23 +159,20 @@ func (t *Table) tokenTime() int64 {
 	if !t.hasV0Tokens() {
 		return counter
 	}
-	return (EpochOrigin+counter>>epochShiftV0)*tokensPerEpoch + min(counter%(1<<epochShiftV0), tokensPerEpoch-1)
+	return (lockcmd.EpochOrigin+counter>>lockcmd.EpochShiftV0)*lockcmd.TokensPerEpoch + min(counter%(1<<lockcmd.EpochShiftV0), lockcmd.TokensPerEpoch-1)
 }
 
-// FirstV0Token returns the first token after a recovery by 9e9b5447.
-func FirstV0Token(epoch uint32) uint64 { return uint64(epoch)<<epochShiftV0 + 1 }
-
-// FirstTokenOf is FirstToken on the scale of this table.
-func (t *Table) FirstTokenOf(epoch uint32) Token {
+// FirstTokenOf is lockcmd.FirstToken on the scale of this table.
+func (t *Table) FirstTokenOf(epoch uint32) lockcmd.Token {
 	if t.hasV0Tokens() {
-		return Token(FirstV0Token(epoch))
+		return lockcmd.Token(lockcmd.FirstV0Token(epoch))
 	}
-	return FirstToken(epoch)
+	return lockcmd.FirstToken(epoch)
 }
 
 // AssumeV0Recovery raises the token counter of a table that is about to be recovered to where 9e9b5447 would have
 // started an epoch.
 func (t *Table) AssumeV0Recovery(epoch uint32) {
 	t.store.touch(t.globals.header())
-	t.globals.tokenCounter = max(t.globals.tokenCounter, FirstV0Token(epoch))
+	t.globals.tokenCounter = max(t.globals.tokenCounter, lockcmd.FirstV0Token(epoch))
 }

@@ -1,5 +1,7 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // The encoding of semantics version 0; see v0.go.
 
 const (
@@ -17,7 +19,7 @@ func (st *entityStore) encode(of entity, to []byte) []byte {
 	switch of := of.(type) {
 	case *globals:
 		g := *of
-		g.version, g.sharding, g.directoryRevision, g.apiTokenVersion = initialVersion, Sharding{}, 0, 0
+		g.version, g.sharding, g.directoryRevision, g.apiTokenVersion = lockcmd.InitialVersion, lockcmd.Sharding{}, 0, 0
 		e.Encoder = g.encode(to)
 		tag := len(e.Encoder)
 		of.encodeSharding(&e)
@@ -52,7 +54,7 @@ func (st *entityStore) encode(of entity, to []byte) []byte {
 		return record[:len(record)-3] // without turn, name and mode
 	case *storedPlacement:
 		p := *of
-		p.State = p.State.swapV0()
+		p.State = swapStateV0(p.State)
 		record := p.encode(to)
 		return record[:len(record)-2] // without the progress of an import
 	default:
@@ -76,8 +78,8 @@ func (l *loader) newDecoder(record string) *decoder {
 // 810b1277 has continued its log and set a capacity.
 func (l *loader) detectV0(d *decoder) {
 	g := &l.t.globals
-	if l.mayBeV0 && g.version == initialVersion && g.clusterID != "" && g.capacity == (Capacity{}) &&
-		(g.tokenCounter < minTokenFloor || IsV0Token(g.tokenCounter)) {
+	if l.mayBeV0 && g.version == lockcmd.InitialVersion && g.clusterID != "" && g.capacity == (lockcmd.Capacity{}) &&
+		(g.tokenCounter < minTokenFloor || lockcmd.IsV0Token(g.tokenCounter)) {
 		l.t.enterV0()
 		if d.extension(extShardingV0) {
 			*d = *newDecoder(string(rune(extSharding)) + d.Rest())
@@ -102,10 +104,10 @@ func (t *Table) namespaceOfV0(item *backlogItem) string {
 	return item.namespace
 }
 
-// swapV0 converts a state to or from its number in version 0, where Lapsed precedes Revoking.
-func (s PlacementState) swapV0() PlacementState {
-	if s == Revoking || s == Lapsed {
-		return Revoking + Lapsed - s
+// swapStateV0 converts a state to or from its number in version 0, where Lapsed precedes Revoking.
+func swapStateV0(s lockcmd.PlacementState) lockcmd.PlacementState {
+	if s == lockcmd.Revoking || s == lockcmd.Lapsed {
+		return lockcmd.Revoking + lockcmd.Lapsed - s
 	}
 	return s
 }

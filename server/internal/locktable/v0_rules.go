@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -17,7 +18,7 @@ import (
 func (t *Table) suspensionV0(c *requestInfo) suspension {
 	s := c.owner.session
 	_, freeze := t.firstFreeze(s.namespace, c.named...)
-	frozen, drained := freeze != nil, t.draining[s.namespace] == Draining && c.owner.grants.Len == 0
+	frozen, drained := freeze != nil, t.draining[s.namespace] == lockcmd.Draining && c.owner.grants.Len == 0
 	for parent := range t.liveGrants(c.parents) {
 		frozen, drained = frozen && !parent.covers(c.named), false
 	}
@@ -27,7 +28,7 @@ func (t *Table) suspensionV0(c *requestInfo) suspension {
 		drained = drained && (j == nil || len(j.grants) == 0)
 		deferred = c.admission == refused || c.admission == untested && !s.admits(c)
 	}
-	return suspensionOfV0(frozen || drained || t.draining[s.namespace] == Revoking, deferred)
+	return suspensionOfV0(frozen || drained || t.draining[s.namespace] == lockcmd.Revoking, deferred)
 }
 
 func suspensionOfV0(frozen, deferred bool) suspension {
@@ -49,7 +50,7 @@ func (t *Table) inGraceV0() bool { return t.isV0() && t.inGrace() }
 func (t *Table) admitDeferredV0() {
 	due := slices.DeleteFunc(t.namespacesByName(), func(ns *namespace) bool { return len(ns.declarations.deferred) == 0 })
 	for _, ns := range due {
-		t.examineDeferred(ns, Index{}, true)
+		t.examineDeferred(ns, lockcmd.Index{}, true)
 	}
 	t.drainBacklog()
 	for _, ns := range t.admissionDue {
@@ -61,7 +62,7 @@ func (t *Table) admitDeferredV0() {
 // checkDeclaredWaitV0 limits only the deferred requests.
 func (t *Table) checkDeclaredWaitV0(r *request) bool {
 	if limit := t.tuning.Declarations; r.isDeferred() && len(r.ns.declarations.deferred) >= limit {
-		t.rejectBecause(DeclarationLimit, newCause(TooManyDeclaredWaiters, "", int64(limit)))
+		t.rejectBecause(lockcmd.DeclarationLimit, lockcmd.NewCause(lockcmd.TooManyDeclaredWaiters, "", int64(limit)))
 		return false
 	}
 	return true
@@ -90,29 +91,29 @@ func (t *Table) nonceBytes(n *nonce) int64 {
 }
 
 // setPlacementV0 imports and drops all tombstones at once, and orders Lapsed before Revoking.
-func (t *Table) setPlacementV0(c *SetPlacement) {
+func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
-	if !next.After(Placement{Generation: previous.Generation, State: previous.State.swapV0()}) {
+	if !next.After(lockcmd.Placement{Generation: previous.Generation, State: swapStateV0(previous.State)}) {
 		t.succeed()
 		return
 	}
 	namespace := strings.Clone(next.Namespace)
-	next = Placement{namespace, next.Generation, next.State.swapV0(), strings.Clone(next.Home)}
+	next = lockcmd.Placement{Namespace: namespace, Generation: next.Generation, State: swapStateV0(next.State), Home: strings.Clone(next.Home)}
 	settings, tombstones := decodeExportV0(c.Settings)
 	var imported *importPlan
 	var err error
 	switch {
-	case next.State > Away || lockname.ValidateNamespace(namespace) != nil || len(c.Settings) > 0 && next.State >= Sealed:
+	case next.State > lockcmd.Away || lockname.ValidateNamespace(namespace) != nil || len(c.Settings) > 0 && next.State >= lockcmd.Sealed:
 		err = errors.New("invalid placement")
 	case len(c.Settings) > 0:
 		imported, err = t.planImport(t.batchVersion, namespace, settings)
-	case next.State == Sealed && !t.fitsInExportV0(namespace):
+	case next.State == lockcmd.Sealed && !t.fitsInExportV0(namespace):
 		err = errors.New("too many tombstones")
-	case next.State == Sealed:
+	case next.State == lockcmd.Sealed:
 		err = t.checkDrained(namespace)
 	}
 	var rest *policy.Policy // set if the namespace leaves
-	if err == nil && next.State == Away && previous.State != Away {
+	if err == nil && next.State == lockcmd.Away && previous.State != lockcmd.Away {
 		rest, err = t.policyWithout(namespace)
 	}
 	if err != nil {
@@ -131,15 +132,15 @@ func (t *Table) setPlacementV0(c *SetPlacement) {
 		}
 	}
 	t.storePlacement(next, previous)
-	if next.State == Draining {
-		t.requestReleases(namespace, &ReleaseNotice{ByOperator: true, Reason: "the namespace is moving to another cluster"})
-	} else if next.State == Revoking || next.State >= Sealed {
-		t.evictSessions(namespace, next.State == Revoking)
+	if next.State == lockcmd.Draining {
+		t.requestReleases(namespace, &lockcmd.ReleaseNotice{ByOperator: true, Reason: "the namespace is moving to another cluster"})
+	} else if next.State == lockcmd.Revoking || next.State >= lockcmd.Sealed {
+		t.evictSessions(namespace, next.State == lockcmd.Revoking)
 	}
 	if rest != nil {
 		t.replaceSettings(namespace, rest, nil)
 	}
-	if rest != nil && previous.State == Sealed {
+	if rest != nil && previous.State == lockcmd.Sealed {
 		for _, ts := range slices.Collect(t.tombstonesToExport(namespace, 0)) {
 			t.deadlines.remove(&ts.timer)
 			t.dropTombstone(ts)
@@ -169,28 +170,28 @@ func (t *Table) inV0(text string) string {
 	return ""
 }
 
-func (c *Cause) textV0() string {
+func causeTextV0(c *lockcmd.Cause) string {
 	name, n := c.Names[0], c.Numbers
 	switch c.Code {
-	case TTLNotAllowed, LeaseNotAllowed, MaxHoldNotAllowed, MinHoldNotAllowed:
-		return fmt.Sprintf("%s %d %d %s", [...]string{"ttl", "lease", "max_hold", "min_hold"}[c.Code-TTLNotAllowed], n[0], n[1], name)
-	case RankNotAscending:
+	case lockcmd.TTLNotAllowed, lockcmd.LeaseNotAllowed, lockcmd.MaxHoldNotAllowed, lockcmd.MinHoldNotAllowed:
+		return fmt.Sprintf("%s %d %d %s", [...]string{"ttl", "lease", "max_hold", "min_hold"}[c.Code-lockcmd.TTLNotAllowed], n[0], n[1], name)
+	case lockcmd.RankNotAscending:
 		return fmt.Sprintf("%s (rank %d) requested while holding %s (rank %d)", name, n[0], c.Names[1], n[1])
-	case MixedDeclarations:
+	case lockcmd.MixedDeclarations:
 		return "the owner or an enclosing scope is part of another declaration"
-	case DeclarationIDInUse:
+	case lockcmd.DeclarationIDInUse:
 		return "its ID is in use with other claims"
-	case DeclaresTooMany:
+	case lockcmd.DeclaresTooMany:
 		return fmt.Sprintf("it declares %d permits of %s, but the policy sets %d", n[0], name, n[1])
-	case ClaimNotDeclared:
-		return fmt.Sprintf("%s on %s is not declared", Mode(n[0]), name)
-	case PermitsNotDeclared:
+	case lockcmd.ClaimNotDeclared:
+		return fmt.Sprintf("%s on %s is not declared", lockcmd.Mode(n[0]), name)
+	case lockcmd.PermitsNotDeclared:
 		return fmt.Sprintf("it would take %d of %d permits of %s, but declares %d of %d", n[0], n[1], name, n[2], n[3])
-	case TooManyDeclarations:
+	case lockcmd.TooManyDeclarations:
 		return fmt.Sprintf("%d active declarations per namespace", n[0])
-	case TooManyDeclaredMembers:
+	case lockcmd.TooManyDeclaredMembers:
 		return fmt.Sprintf("%d grants and requests per declaration", n[0])
-	case TooManyDeclaredWaiters:
+	case lockcmd.TooManyDeclaredWaiters:
 		return fmt.Sprintf("%d deferred requests per namespace", n[0])
 	}
 	return ""

@@ -14,13 +14,14 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
 // recording is a run of the lock table of commit 9e9b5447, whose transcripts and model comparison generated the commands.
 type recording struct {
 	name   string
-	tuning locktable.Tuning
+	tuning lockcmd.Tuning
 	steps  []recordedStep
 }
 
@@ -43,7 +44,7 @@ func readRecordings(t *testing.T) (all []*recording) {
 	for lines.Scan() {
 		fields := strings.Fields(lines.Text())
 		if fields[1] == "table" {
-			all = append(all, &recording{name: fields[0], tuning: locktable.DefaultTuning})
+			all = append(all, &recording{name: fields[0], tuning: lockcmd.DefaultTuning})
 			check(t, json.Unmarshal([]byte(fields[2]), &all[len(all)-1].tuning))
 			continue
 		}
@@ -80,7 +81,7 @@ func possibleSteps(t *testing.T, steps []recordedStep) (kept []recordedStep) {
 		if step.frame != nil && !skipping {
 			entry, err := logcodec.Decode(step.frame)
 			check(t, err)
-			skipping = slices.ContainsFunc(entry.Commands, func(c locktable.Command) bool {
+			skipping = slices.ContainsFunc(entry.Commands, func(c lockcmd.Command) bool {
 				return c.Kind() == "recover" || c.Kind() == "set_semantics"
 			})
 		}
@@ -108,7 +109,7 @@ func replay(t *testing.T, table *locktable.Table, steps []recordedStep) {
 		entry, err := logcodec.Decode(step.frame)
 		check(t, err)
 		table.DetectV0(entry.Commands)
-		table.Apply(locktable.Batch{Index: step.index, Stamp: entry.Stamp, Version: entry.Version, Commands: entry.Commands})
+		table.Apply(lockcmd.Batch{Index: step.index, Stamp: entry.Stamp, Version: entry.Version, Commands: entry.Commands})
 		if got := table.Hash(); got != step.hash {
 			var commands []string
 			for _, c := range entry.Commands {
@@ -129,9 +130,9 @@ func (r *recording) restore(t *testing.T, snapshot []byte) *locktable.Table {
 // migrate ends version 0, lets ten minutes pass, and returns the hashes and step counts on the way.
 func migrate(t *testing.T, table *locktable.Table) (trace []string) {
 	t.Helper()
-	commands := []locktable.Command{table.Migration()}
-	for _, pause := range []locktable.Millis{0, 0, 100, 5_000, 600_000} {
-		effects := table.Apply(locktable.Batch{Index: table.Index() + 1, Stamp: table.Time() + pause, Commands: commands})
+	commands := []lockcmd.Command{table.Migration()}
+	for _, pause := range []lockcmd.Millis{0, 0, 100, 5_000, 600_000} {
+		effects := table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + pause, Commands: commands})
 		check(t, table.CheckInvariants())
 		if commands != nil {
 			effects.Steps = 0 // unlimited, so they decide nothing
@@ -179,16 +180,16 @@ func TestV0ReproducesRecordedStates(t *testing.T) {
 // HF-10.20: terms keep raising the tokens of a cluster that 9e9b5447 has recovered, which do not count as a wrong clock.
 func TestV0TokensFollowTheClock(t *testing.T) {
 	const epoch = 30_000_000
-	now := int64(locktable.FirstToken(epoch + 60))
+	now := int64(lockcmd.FirstToken(epoch + 60))
 	table := locktable.New()
-	apply := func(version uint32, command locktable.Command) {
-		table.DetectV0([]locktable.Command{command})
-		table.Apply(locktable.Batch{Index: table.Index() + 1, Version: version, Commands: []locktable.Command{command}})
+	apply := func(version uint32, command lockcmd.Command) {
+		table.DetectV0([]lockcmd.Command{command})
+		table.Apply(lockcmd.Batch{Index: table.Index() + 1, Version: version, Commands: []lockcmd.Command{command}})
 	}
-	apply(1, &locktable.Bootstrap{ClusterID: "c", SessionKey: 1})
+	apply(1, &lockcmd.Bootstrap{ClusterID: "c", SessionKey: 1})
 	table.AssumeV0Recovery(epoch)
 	apply(2, table.Migration())
-	apply(2, &locktable.BeginTerm{TokenFloor: uint64(now)})
+	apply(2, &lockcmd.BeginTerm{TokenFloor: uint64(now)})
 	if got := table.MinNextEpoch(); got != epoch+61 {
 		t.Errorf("the next epoch is %d, want %d", got, epoch+61)
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -22,25 +23,25 @@ const (
 type Status struct {
 	ClusterID        string
 	Index            uint64
-	Time             Millis
+	Time             lockcmd.Millis
 	Epoch            uint32
 	SemanticsVersion uint32
 	Sessions         int
 	Grants           int
 	Waiting          int
 	Freezes          int
-	Limits           Limits
+	Limits           lockcmd.Limits
 	MemoryFull       bool
-	Memory           MemoryUsage
-	Capacity         Capacity
-	GraceRemaining   Millis
-	GraceCause       GraceCause
+	Memory           lockcmd.MemoryUsage
+	Capacity         lockcmd.Capacity
+	GraceRemaining   lockcmd.Millis
+	GraceCause       lockcmd.GraceCause
 }
 
 // Status returns the table's counters and settings.
 func (t *Table) Status() Status {
 	sessions := 0
-	for _, a := range t.accounts[PrincipalScope] {
+	for _, a := range t.accounts[lockcmd.PrincipalScope] {
 		sessions += int(a.Sessions)
 	}
 	return Status{
@@ -53,7 +54,7 @@ func (t *Table) Status() Status {
 
 // MustWait is a batching hint. It returns true if the acquire has a wait limit and another owner
 // currently holds a conflicting lock. It can return false for an acquire that would wait.
-func (t *Table) MustWait(c *Acquire) bool {
+func (t *Table) MustWait(c *lockcmd.Acquire) bool {
 	ns := t.namespaces[c.Namespace]
 	if s := t.sessions[c.Session]; s != nil {
 		ns = s.ns
@@ -69,7 +70,7 @@ func (t *Table) MustWait(c *Acquire) bool {
 		h := t.holds.At(l.firstHold())
 		g := t.grantOf(h)
 		other := g.session().id != c.Session || g.owner.key != c.Owner
-		if other && !compatible[claim.Mode][h.mode] {
+		if other && !claim.Mode.Compatible(h.mode) {
 			return true
 		}
 	}
@@ -105,49 +106,49 @@ func (v *LockView) entries() int {
 
 // HolderView describes a grant's hold on one lock.
 type HolderView struct {
-	Grant     GrantInfo
+	Grant     lockcmd.GrantInfo
 	Principal string
-	Session   SessionID
+	Session   lockcmd.SessionID
 	Owner     string
-	Mode      Mode
+	Mode      lockcmd.Mode
 	Implied   bool // held only as an ancestor of a named claim
 	Ending    bool // the grant is awaiting removal (HF-2.3a)
 	Metadata  string
-	GrantedAt Millis
-	LockDelay Millis // how long a revocation would block the claims
-	MinHold   Millis // time remaining
+	GrantedAt lockcmd.Millis
+	LockDelay lockcmd.Millis // how long a revocation would block the claims
+	MinHold   lockcmd.Millis // time remaining
 
 	SessionMetadata string
 }
 
 // WaiterView describes a request in the queue of one lock.
 type WaiterView struct {
-	Arrival   Index
+	Arrival   lockcmd.Index
 	Principal string
-	Session   SessionID
+	Session   lockcmd.SessionID
 	Owner     string
 	Request   uint64
-	Mode      Mode
-	Claims    []Claim
+	Mode      lockcmd.Mode
+	Claims    []lockcmd.Claim
 	Position  int
 	Priority  int32
-	ArrivedAt Millis
-	Until     Millis
+	ArrivedAt lockcmd.Millis
+	Until     lockcmd.Millis
 	Metadata  string
-	Converts  GrantID
+	Converts  lockcmd.GrantID
 	Frozen    bool
-	Deferred  bool      // HF-29.7
-	Parents   []GrantID // ascending; shared with the table, so read-only (HF-5.4)
+	Deferred  bool              // HF-29.7
+	Parents   []lockcmd.GrantID // ascending; shared with the table, so read-only (HF-5.4)
 
 	SessionMetadata string
 }
 
 // TombstoneView describes a tombstone on one lock.
 type TombstoneView struct {
-	Grant   GrantID
-	Mode    Mode
+	Grant   lockcmd.GrantID
+	Mode    lockcmd.Mode
 	Take    uint32
-	Until   Millis
+	Until   lockcmd.Millis
 	MinHold bool // Until is the end of a minimum hold, not of a lock delay
 
 	Principal string // of the grant
@@ -166,7 +167,7 @@ func (t *Table) Lock(namespace, name string) LockView {
 func (l *lock) view() LockView {
 	v := LockView{Name: l.name, HoldersTotal: l.holders(), Waiters: l.waiterViews(), WaitersTotal: l.queued, Semaphore: l.permitUsage()}
 	v.Freeze = l.ns.t.freezeOn(l.ns.name, l.name)
-	v.TombstonesTotal, v.SubtreeLocks = int(l.delayed.conflicting(X)), int(l.conflictingHolds(IX)+l.delayed.conflicting(IX))
+	v.TombstonesTotal, v.SubtreeLocks = int(l.delayed.conflicting(lockcmd.X)), int(l.conflictingHolds(lockcmd.IX)+l.delayed.conflicting(lockcmd.IX))
 	for h := range l.eachHold() {
 		if len(v.Holders) == maxViewEntries {
 			break
@@ -190,7 +191,7 @@ func (l *lock) view() LockView {
 
 func (t *Table) holderView(h *hold) HolderView {
 	v := t.grantOf(h).view()
-	v.Mode, v.Implied = h.mode, h.named == None
+	v.Mode, v.Implied = h.mode, h.named == lockcmd.None
 	return v
 }
 
@@ -200,7 +201,7 @@ func (g *grant) view() HolderView {
 	return HolderView{
 		Grant: g.info(claims), Session: s.id, Owner: g.owner.key, Mode: claims[0].Mode,
 		Ending: g.isEnding(), Metadata: g.Metadata, GrantedAt: g.grantedAt,
-		LockDelay: g.blockedAfter(RevokedByOperator), MinHold: g.minHoldLeft(),
+		LockDelay: g.blockedAfter(lockcmd.RevokedByOperator), MinHold: g.minHoldLeft(),
 		Principal: s.principal, SessionMetadata: s.metadata,
 	}
 }
@@ -238,20 +239,20 @@ func (r *request) view() WaiterView {
 
 // SessionView describes a live session.
 type SessionView struct {
-	ID        SessionID
+	ID        lockcmd.SessionID
 	Principal string
 	Namespace string
 	Metadata  string
-	TTL       Millis
-	Deadline  Millis
-	OpenedAt  Millis
+	TTL       lockcmd.Millis
+	Deadline  lockcmd.Millis
+	OpenedAt  lockcmd.Millis
 	Implicit  bool
 	Grants    int
 	Waiting   int
 }
 
 // Session describes a session. ok is false if it is unknown or has ended.
-func (t *Table) Session(id SessionID) (v SessionView, ok bool) {
+func (t *Table) Session(id lockcmd.SessionID) (v SessionView, ok bool) {
 	s := t.sessions[id]
 	if s == nil || !s.alive() {
 		return SessionView{}, false
@@ -259,19 +260,19 @@ func (t *Table) Session(id SessionID) (v SessionView, ok bool) {
 	return s.view(), true
 }
 
-// SessionEnd returns why a session ended, or NotEnded if it is alive. known is false if the session
+// SessionEnd returns why a session ended, or lockcmd.NotEnded if it is alive. known is false if the session
 // never existed or is no longer retained.
-func (t *Table) SessionEnd(id SessionID) (reason EndReason, detail string, known bool) {
+func (t *Table) SessionEnd(id lockcmd.SessionID) (reason lockcmd.EndReason, detail string, known bool) {
 	s := t.sessions[id]
 	if s == nil {
-		return NotEnded, "", false
+		return lockcmd.NotEnded, "", false
 	}
 	return s.ended, s.detail, true
 }
 
 // SessionOwner returns the principal and namespace of a live or ended session. known is as in
 // SessionEnd.
-func (t *Table) SessionOwner(id SessionID) (principal, namespace string, known bool) {
+func (t *Table) SessionOwner(id lockcmd.SessionID) (principal, namespace string, known bool) {
 	s := t.sessions[id]
 	if s == nil {
 		return "", "", false
@@ -281,15 +282,15 @@ func (t *Table) SessionOwner(id SessionID) (principal, namespace string, known b
 
 // Sessions returns up to limit live sessions of a namespace with IDs greater than after, in ID
 // order. more reports whether another page follows.
-func (t *Table) Sessions(namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
+func (t *Table) Sessions(namespace string, after lockcmd.SessionID, limit int) (sessions []SessionView, more bool) {
 	return t.SessionsOf("", namespace, after, limit)
 }
 
 // SessionsOf is like Sessions for the sessions of one principal. The empty principal matches all,
 // as does the namespace policy.Wildcard.
-func (t *Table) SessionsOf(principal, namespace string, after SessionID, limit int) (sessions []SessionView, more bool) {
+func (t *Table) SessionsOf(principal, namespace string, after lockcmd.SessionID, limit int) (sessions []SessionView, more bool) {
 	var first []*session
-	last := SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page
+	last := lockcmd.SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page
 	keepFirst := func() {
 		slices.SortFunc(first, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
 		if len(first) > limit {
@@ -322,10 +323,10 @@ func (s *session) view() SessionView {
 
 // DeadlockView describes a resolved deadlock.
 type DeadlockView struct {
-	At     Index
-	Time   Millis
-	Cycle  []CycleStep
-	Victim Index // the victim's arrival; zero if the queue was reordered
+	At     lockcmd.Index
+	Time   lockcmd.Millis
+	Cycle  []lockcmd.CycleStep
+	Victim lockcmd.Index // the victim's arrival; zero if the queue was reordered
 }
 
 // Deadlocks returns up to limit recent deadlocks of a namespace, newest first (HF-8.5).

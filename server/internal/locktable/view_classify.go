@@ -1,6 +1,9 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/policy"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
 
 // Class predicts what a command will do, so that it can be rate limited before it is proposed
 // (HF-16.4). Commands in flight can make the prediction wrong, so it never decides a result.
@@ -23,30 +26,30 @@ type Classification struct {
 	// Namespace is empty for ClassDenied and ClassAdmin.
 	Namespace string
 	// Period is the TTL or lease that a renewal extends.
-	Period Millis
+	Period lockcmd.Millis
 	// Repeats is how often a cleanup of the same target can still succeed after this one.
 	Repeats int
 }
 
 // Classify predicts the class of a client's command. access must be that of its sender.
-func (t *Table) Classify(command Command, access *policy.Access) Classification {
+func (t *Table) Classify(command lockcmd.Command, access *policy.Access) Classification {
 	var result Classification
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands are classified by their subject
-	case *OpenSession:
-		result = t.classifyByNonce(c.nonceKey(), ClassWork, access.AllowsAny(policy.Lock, c.Namespace, ""))
-	case *RevokeGrant:
+	case *lockcmd.OpenSession:
+		result = t.classifyByNonce(openSessionNonce(c), ClassWork, access.AllowsAny(policy.Lock, c.Namespace, ""))
+	case *lockcmd.RevokeGrant:
 		result = t.classifyRevokeGrant(c, access)
-	case *RequestRelease:
-		target := t.classifyRevokeGrant(&RevokeGrant{Grant: c.Grant, Session: c.Session, Namespace: c.Namespace}, access)
+	case *lockcmd.RequestRelease:
+		target := t.classifyRevokeGrant(&lockcmd.RevokeGrant{Grant: c.Grant, Session: c.Session, Namespace: c.Namespace}, access)
 		result = classifyControl(access, target.Namespace, target.Class != ClassDenied)
-	case *ClearTombstone:
+	case *lockcmd.ClearTombstone:
 		ts, allowed := t.tombstoneToClear(c, access)
 		result = classifyControl(access, c.Namespace, allowed && ts != nil)
-	case *Freeze:
+	case *lockcmd.Freeze:
 		result = classifyControl(access, c.Namespace, access.Allows(policy.Revoke, c.Namespace, c.Prefix))
-	case *Thaw:
+	case *lockcmd.Thaw:
 		result = classifyControl(access, c.Namespace, access.Allows(policy.Revoke, c.Namespace, c.Prefix))
-	case *RevokeSession:
+	case *lockcmd.RevokeSession:
 		result.Class = ClassDenied
 		if s := t.sessions[c.Session]; s.inNamespace(c.Namespace) && s.alive() && access.Allows(policy.Revoke, s.namespace, "") {
 			result = Classification{Class: ClassCleanup, Namespace: s.namespace}
@@ -69,14 +72,14 @@ func classifyControl(access *policy.Access, namespace string, allowed bool) Clas
 	return Classification{Class: classIf(allowed, ClassWork, ClassDenied), Namespace: namespace}
 }
 
-func (t *Table) classifyBySubject(command Command, access *policy.Access) Classification {
+func (t *Table) classifyBySubject(command lockcmd.Command, access *policy.Access) Classification {
 	subject := command.Subject()
 	if subject.Session != 0 {
 		s := t.sessions[subject.Session]
 		if principal, _ := command.Sender(); !s.inNamespace(subject.Namespace) || s.principal != principal {
 			return Classification{Class: ClassDenied}
 		}
-		if c, ok := command.(*Acquire); ok && c.DeniedClaim(access, s.namespace).Name != "" {
+		if c, ok := command.(*lockcmd.Acquire); ok && c.DeniedClaim(access, s.namespace).Name != "" {
 			return Classification{Class: ClassDenied}
 		}
 		result := t.classifyInSession(s, command, access)
@@ -84,14 +87,14 @@ func (t *Table) classifyBySubject(command Command, access *policy.Access) Classi
 		return result
 	}
 	switch c := command.(type) { //nolint:gochecksumtype // only nodes propose the other commands
-	case *Acquire:
+	case *lockcmd.Acquire:
 		if c.DeniedClaim(access, c.Namespace).Name != "" {
 			return Classification{Class: ClassDenied}
 		}
-		return t.classifyByNonce(c.nonceKey(), ClassWork, true)
-	case *Cancel:
-		return t.classifyByNonce(c.nonceKey(), ClassRedundant, true)
-	case *SetPolicy, *CreateToken, *RevokeToken, *EndGrace:
+		return t.classifyByNonce(acquireNonce(c), ClassWork, true)
+	case *lockcmd.Cancel:
+		return t.classifyByNonce(cancelNonce(c), ClassRedundant, true)
+	case *lockcmd.SetPolicy, *lockcmd.CreateToken, *lockcmd.RevokeToken, *lockcmd.EndGrace:
 		return Classification{Class: classIf(access.AllowsCluster(policy.Admin), ClassAdmin, ClassDenied)}
 	}
 	return Classification{Class: ClassAdmin}
@@ -104,7 +107,7 @@ func (t *Table) classifyByNonce(key nonceKey, ifNew Class, allowed bool) Classif
 	}
 }
 
-func (t *Table) classifyRevokeGrant(c *RevokeGrant, access *policy.Access) Classification {
+func (t *Table) classifyRevokeGrant(c *lockcmd.RevokeGrant, access *policy.Access) Classification {
 	s := t.sessions[c.Session]
 	g := t.liveGrant(s, c.Grant)
 	if g == nil || !s.inNamespace(c.Namespace) || firstDenied(access, policy.Revoke, s.namespace, g.namedClaims(nil)) != "" {
@@ -113,16 +116,16 @@ func (t *Table) classifyRevokeGrant(c *RevokeGrant, access *policy.Access) Class
 	return Classification{Class: ClassCleanup, Namespace: s.namespace}
 }
 
-func (t *Table) classifyInSession(s *session, command Command, access *policy.Access) Classification {
+func (t *Table) classifyInSession(s *session, command lockcmd.Command, access *policy.Access) Classification {
 	if !s.alive() {
 		return Classification{Class: ClassRedundant}
 	}
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands have no session
-	case *RenewSession:
+	case *lockcmd.RenewSession:
 		return Classification{Class: ClassRenewal, Period: s.ttl}
-	case *CloseSession:
+	case *lockcmd.CloseSession:
 		return Classification{Class: ClassCleanup}
-	case *Renew:
+	case *lockcmd.Renew:
 		switch g := t.liveGrant(s, c.Grant); {
 		case g == nil:
 		case firstDenied(access, policy.Lock, s.namespace, g.claimsToAuthorize(c)) != "":
@@ -132,16 +135,16 @@ func (t *Table) classifyInSession(s *session, command Command, access *policy.Ac
 		default:
 			return Classification{Class: ClassRenewal, Period: s.ttl}
 		}
-	case *Acquire:
+	case *lockcmd.Acquire:
 		return t.classifyRequest(s, &c.Caller, Classification{Class: ClassWork})
-	case *Release:
+	case *lockcmd.Release:
 		if g := t.liveGrant(s, c.Grant); g != nil {
 			return t.classifyRequest(s, &c.Caller, Classification{Class: ClassCleanup, Repeats: int(g.depth) - 1})
 		}
 		return t.classifyRequest(s, &c.Caller, Classification{Class: ClassRedundant})
-	case *Convert:
+	case *lockcmd.Convert:
 		return t.classifyRequest(s, &c.Caller, Classification{Class: t.classifyConversion(s, c, access)})
-	case *Cancel:
+	case *lockcmd.Cancel:
 		if s.waitsByID[c.Request] != nil {
 			return Classification{Class: ClassCleanup}
 		}
@@ -151,13 +154,13 @@ func (t *Table) classifyInSession(s *session, command Command, access *policy.Ac
 }
 
 // classifyRequest predicts the outcome of deduplicate, and returns ifNew if the command will run.
-func (t *Table) classifyRequest(s *session, c *Caller, ifNew Classification) Classification {
+func (t *Table) classifyRequest(s *session, c *lockcmd.Caller, ifNew Classification) Classification {
 	if c.Request == 0 {
 		return ifNew
 	}
 	switch entry := t.findDedupEntry(s, c.Request); {
 	case entry != nil:
-		return Classification{Class: classIf(entry.rejection == AccessDenied, ClassDenied, ClassRetry)}
+		return Classification{Class: classIf(entry.rejection == lockcmd.AccessDenied, ClassDenied, ClassRetry)}
 	case s.waitsByID[c.Request] != nil:
 		return Classification{Class: ClassRetry}
 	case c.Request <= max(s.floor, c.Acked):
@@ -166,26 +169,26 @@ func (t *Table) classifyRequest(s *session, c *Caller, ifNew Classification) Cla
 	return ifNew
 }
 
-func (t *Table) classifyConversion(s *session, c *Convert, access *policy.Access) Class {
+func (t *Table) classifyConversion(s *session, c *lockcmd.Convert, access *policy.Access) Class {
 	g := t.liveGrant(s, c.Grant)
 	if g == nil {
 		return ClassRedundant
 	}
 	switch claim, rejection := g.claimToConvert(c.Name); {
-	case rejection != NoRejection:
+	case rejection != lockcmd.NoRejection:
 		return ClassRedundant
 	case !claim.Mode.Covers(c.Mode):
 		return classIf(access.Allows(policy.Lock, s.namespace, claim.Name), ClassWork, ClassDenied)
-	case claim.takesPermits() && c.Mode != None:
+	case claim.TakesPermits() && c.Mode != lockcmd.None:
 		return ClassRedundant
-	case claim.Mode == c.Mode, g.pendingConvert != nil && g.pendingConvert.isQueued(), c.Mode == None && len(g.namedClaims(nil)) == 1:
+	case claim.Mode == c.Mode, g.pendingConvert != nil && g.pendingConvert.isQueued(), c.Mode == lockcmd.None && len(g.namedClaims(nil)) == 1:
 		return ClassRedundant
 	}
 	return ClassCleanup
 }
 
 // liveGrant is like heldGrant, but does not touch the current result.
-func (t *Table) liveGrant(s *session, id GrantID) *grant {
+func (t *Table) liveGrant(s *session, id lockcmd.GrantID) *grant {
 	if g := t.grant(id); g != nil && g.session() == s && !g.isEnding() {
 		return g
 	}

@@ -1,23 +1,25 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // maxExplainScan limits the holds and waiters that an explanation or a list of waits examines.
 const maxExplainScan = 1 << 20
 
 // WaitStep is a direct or indirect blocker of a request. Distance is 1 for a direct blocker.
 type WaitStep struct {
 	Distance        int
-	Blocker         Blocker
-	Since           Millis // time of the grant or arrival; for a tombstone, its expiry
+	Blocker         lockcmd.Blocker
+	Since           lockcmd.Millis // time of the grant or arrival; for a tombstone, its expiry
 	SessionMetadata string
-	SessionTTL      Millis
-	SessionDeadline Millis
+	SessionTTL      lockcmd.Millis
+	SessionDeadline lockcmd.Millis
 	SessionEnded    bool
 	Principal       string
-	Metadata        string  // of the grant or request
-	Claims          []Claim // named by the grant or request
-	LockDelay       Millis  // of the grant
-	Blocks          int     // one-based index of the step that led to this one; 0 for a direct blocker
-	Waiting         bool    // the owner, or a request nested in the grant, is waiting
+	Metadata        string          // of the grant or request
+	Claims          []lockcmd.Claim // named by the grant or request
+	LockDelay       lockcmd.Millis  // of the grant
+	Blocks          int             // one-based index of the step that led to this one; 0 for a direct blocker
+	Waiting         bool            // the owner, or a request nested in the grant, is waiting
 }
 
 // Explanation describes why a request waits (HF-9.2). It is zero if the request is not queued.
@@ -28,7 +30,7 @@ type Explanation struct {
 }
 
 // ExplainRequest returns up to limit direct and indirect blockers of a request.
-func (t *Table) ExplainRequest(session SessionID, request uint64, limit int) Explanation {
+func (t *Table) ExplainRequest(session lockcmd.SessionID, request uint64, limit int) Explanation {
 	s := t.sessions[session]
 	if s == nil {
 		return Explanation{}
@@ -95,7 +97,7 @@ func (t *Table) explain(r *request, limit int) Explanation {
 				e.Steps = append(e.Steps, step)
 				follow(next, at.distance+1)
 				for child := range r.ns.childrenOf(b.Grant) {
-					if b.Kind != Holder && b.Kind != CompetingJob || len(queue) > limit {
+					if b.Kind != lockcmd.Holder && b.Kind != lockcmd.CompetingJob || len(queue) > limit {
 						break
 					}
 					scanned++
@@ -108,7 +110,7 @@ func (t *Table) explain(r *request, limit int) Explanation {
 }
 
 // explainBlocker describes a blocker and returns its owner, which is nil for a tombstone.
-func (t *Table) explainBlocker(b Blocker, distance int) (WaitStep, *owner) {
+func (t *Table) explainBlocker(b lockcmd.Blocker, distance int) (WaitStep, *owner) {
 	step := WaitStep{Distance: distance, Blocker: b}
 	s := t.sessions[b.Session]
 	if s == nil {
@@ -120,11 +122,11 @@ func (t *Table) explainBlocker(b Blocker, distance int) (WaitStep, *owner) {
 	step.Principal, step.SessionMetadata, step.SessionTTL = s.principal, s.metadata, s.ttl
 	step.SessionDeadline, step.SessionEnded = s.deadline, !s.alive()
 	if g := t.grant(b.Grant); g != nil {
-		step.Since, step.Metadata, step.Claims, step.LockDelay = g.grantedAt, g.Metadata, g.namedClaims(nil), g.blockedAfter(RevokedByOperator)
+		step.Since, step.Metadata, step.Claims, step.LockDelay = g.grantedAt, g.Metadata, g.namedClaims(nil), g.blockedAfter(lockcmd.RevokedByOperator)
 	}
 	o := s.findOwner(b.Owner)
 	step.Waiting = o != nil && len(o.requests) > 0 || s.ns.children[b.Grant] != nil
-	if o != nil && b.Arrival != (Index{}) {
+	if o != nil && b.Arrival != (lockcmd.Index{}) {
 		r := o.requests[arrivalIndex(o.requests, b.Arrival)]
 		step.Since, step.Metadata, step.Claims = r.arrivedAt, r.Metadata, r.named
 	}

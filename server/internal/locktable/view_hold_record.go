@@ -1,5 +1,7 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // maxHoldRecordWork bounds Table.HoldRecords. Examining a hold or queue entry costs one unit, and copying a
 // claim costs holdRecordClaimWork.
 const (
@@ -7,32 +9,17 @@ const (
 	holdRecordClaimWork = 9
 )
 
-// HoldRecord describes a grant or a waiting request and whose it is, for the lock history (HF-20.1).
-type HoldRecord struct {
-	Since   Millis  // when the grant was made or the request was queued
-	Arrival Index   // identifies a request; zero for a grant
-	Grant   GrantID // for a request, the grant that it converts
-	Token   Token
-	Claims  []Claim // named claims
-
-	Principal       string
-	Session         SessionID
-	SessionMetadata string
-	Owner           string
-	Metadata        string
-}
-
-func (g *grant) holdRecord() HoldRecord {
+func (g *grant) holdRecord() lockcmd.HoldRecord {
 	s := g.session()
-	return HoldRecord{
+	return lockcmd.HoldRecord{
 		Since: g.grantedAt, Grant: g.id, Token: g.token(), Claims: g.namedClaims(nil),
 		Principal: s.principal, Session: s.id, SessionMetadata: s.metadata, Owner: g.owner.key, Metadata: g.Metadata,
 	}
 }
 
-func (r *request) holdRecord() HoldRecord {
+func (r *request) holdRecord() lockcmd.HoldRecord {
 	s := r.session
-	return HoldRecord{
+	return lockcmd.HoldRecord{
 		Since: r.arrivedAt, Arrival: r.arrival, Grant: r.converts, Claims: r.named,
 		Principal: s.principal, Session: s.id, SessionMetadata: s.metadata, Owner: r.ownerKey, Metadata: r.Metadata,
 	}
@@ -42,13 +29,13 @@ func (r *request) holdRecord() HoldRecord {
 // subtree, claim one of its descendants. It may repeat one. truncated is true if it stopped early, which
 // it does after about 5,000 results or 50,000 holds. It is also true while the namespace has a backlog, because a
 // request that has left its queue remains unfinished until the backlog emits its outcome (HF-2.3a).
-func (t *Table) HoldRecords(namespace, name string, subtree bool) (records []HoldRecord, truncated bool) {
+func (t *Table) HoldRecords(namespace, name string, subtree bool) (records []lockcmd.HoldRecord, truncated bool) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
 		return nil, t.hasBacklogIn(namespace)
 	}
 	var scan holdRecordScan
-	for _, c := range expandClaims(nil, []Claim{{Name: name, Mode: X}}) {
+	for _, c := range lockcmd.ExpandClaims(nil, []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}) {
 		if l := ns.find(c.Name); l != nil {
 			scan.addHolders(l, c.Mode, subtree)
 			scan.addWaiters(l, c.Mode)
@@ -59,11 +46,11 @@ func (t *Table) HoldRecords(namespace, name string, subtree bool) (records []Hol
 
 // holdRecordScan collects the grants and requests that conflict with the claims of an exclusive acquire.
 type holdRecordScan struct {
-	records []HoldRecord
+	records []lockcmd.HoldRecord
 	work    int
 }
 
-func (s *holdRecordScan) add(t HoldRecord) {
+func (s *holdRecordScan) add(t lockcmd.HoldRecord) {
 	s.records = append(s.records, t)
 	s.work += holdRecordClaimWork * len(t.Claims)
 }
@@ -73,7 +60,7 @@ func (s *holdRecordScan) proceed() bool {
 	return s.work <= maxHoldRecordWork
 }
 
-func (s *holdRecordScan) addHolders(l *lock, mode Mode, implied bool) {
+func (s *holdRecordScan) addHolders(l *lock, mode lockcmd.Mode, implied bool) {
 	if l.conflictingHolds(mode) == 0 {
 		return
 	}
@@ -81,7 +68,7 @@ func (s *holdRecordScan) addHolders(l *lock, mode Mode, implied bool) {
 		if !s.proceed() {
 			return
 		}
-		if compatible[mode][h.mode] || h.named == None && !implied {
+		if mode.Compatible(h.mode) || h.named == lockcmd.None && !implied {
 			continue
 		}
 		g := l.ns.t.grantOf(h)
@@ -92,13 +79,13 @@ func (s *holdRecordScan) addHolders(l *lock, mode Mode, implied bool) {
 	}
 }
 
-func (s *holdRecordScan) addWaiters(l *lock, mode Mode) {
-	for m := range modeCount {
-		if m != None && compatible[mode][m] { // suspended requests are listed under None (HF-4.13)
+func (s *holdRecordScan) addWaiters(l *lock, mode lockcmd.Mode) {
+	for m := range lockcmd.ModeCount {
+		if m != lockcmd.None && mode.Compatible(m) { // suspended requests are listed under None (HF-4.13)
 			continue
 		}
 		for qe := l.firstOf[m]; qe != nil && s.proceed(); qe = qe.nextInMode {
-			if !compatible[mode][qe.wanted] {
+			if !mode.Compatible(qe.wanted) {
 				s.add(qe.request.holdRecord())
 			}
 		}

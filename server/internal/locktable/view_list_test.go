@@ -4,28 +4,30 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-15.7: subtrees interleave in name order, as in a1, a1-b, a1-b/x, a1/x and a10.
 func TestLocksInPagesThroughSubtreesInOrder(t *testing.T) {
-	commands := []Command{&OpenSession{Namespace: DefaultNamespace, TTL: 60_000}}
+	commands := []lockcmd.Command{&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 60_000}}
 	var prefixes, want []string
 	for i := range 2 * maxPageSubtrees {
 		root := fmt.Sprint("a", i)
 		for _, name := range []string{root + "/x", root + "-b/x", root + ".hidden/x"} {
-			commands = append(commands, &Acquire{Caller: Caller{Session: 1}, Claims: []Claim{{Name: name, Mode: X}}})
+			commands = append(commands, &lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}})
 		}
 		prefixes = append(prefixes, root, root+"-b", root+"-unused")
 		want = append(want, root, root+"/x", root+"-b", root+"-b/x")
 	}
 	slices.Sort(want)
 	table := New()
-	table.Apply(Batch{Index: 1, Version: 1, Commands: commands})
+	table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: commands})
 	for _, limit := range []int{1, 3, 1000} {
 		var got []string
 		for after, more := "", true; more; after = got[len(got)-1] {
 			var page []LockView
-			page, more = table.LocksIn(DefaultNamespace, prefixes, after, limit)
+			page, more = table.LocksIn(lockcmd.DefaultNamespace, prefixes, after, limit)
 			if len(page) == 0 || len(page) > min(limit, 2*maxPageSubtrees) {
 				t.Fatalf("limit %d: the page after %q has %d locks", limit, after, len(page))
 			}

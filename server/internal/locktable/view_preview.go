@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"maps"
 	"math"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A preview predicts a revocation by applying it to a copy of the affected part of the table (HF-9.9).
@@ -19,19 +21,19 @@ type RevokePreview struct {
 	LostTotal  int
 	Incomplete bool // too much state is involved, so Simulate returns nothing
 
-	command  Command
+	command  lockcmd.Command
 	snapshot []byte
 }
 
 // PredictedOutcome is how a queued request would end.
 type PredictedOutcome struct {
 	Waiter  WaiterView
-	Outcome Outcome
-	Delay   Millis // time from the revocation to the outcome
+	Outcome lockcmd.Outcome
+	Delay   lockcmd.Millis // time from the revocation to the outcome
 }
 
 // ClaimsOf returns the named claims of a session's grant, or nil if the grant is not held.
-func (t *Table) ClaimsOf(session SessionID, grant GrantID) []Claim {
+func (t *Table) ClaimsOf(session lockcmd.SessionID, grant lockcmd.GrantID) []lockcmd.Claim {
 	if g := t.liveGrant(t.sessions[session], grant); g != nil {
 		return g.namedClaims(nil)
 	}
@@ -40,15 +42,15 @@ func (t *Table) ClaimsOf(session SessionID, grant GrantID) []Claim {
 
 // PreviewRevoke prepares the preview for a grant, or for the whole session if grant is 0. It lists up to
 // limit lost grants. It returns nil if the target does not exist or has ended.
-func (t *Table) PreviewRevoke(session SessionID, grant GrantID, limit int) *RevokePreview {
+func (t *Table) PreviewRevoke(session lockcmd.SessionID, grant lockcmd.GrantID, limit int) *RevokePreview {
 	s := t.sessions[session]
 	x, p := newSubtable(t), &RevokePreview{}
 	switch g := t.liveGrant(s, grant); {
 	case g != nil:
-		p.Lost, p.LostTotal, p.command = []HolderView{g.view()}, 1, &RevokeGrant{Session: session, Grant: grant}
+		p.Lost, p.LostTotal, p.command = []HolderView{g.view()}, 1, &lockcmd.RevokeGrant{Session: session, Grant: grant}
 		x.add(g)
 	case grant == 0 && s != nil && s.alive():
-		p.Lost, p.LostTotal, p.command = s.grantViews(limit), int(s.grants.Len), &RevokeSession{Session: session}
+		p.Lost, p.LostTotal, p.command = s.grantViews(limit), int(s.grants.Len), &lockcmd.RevokeSession{Session: session}
 		x.addWholeSession(s)
 	default:
 		return nil
@@ -65,13 +67,13 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 	if p.Incomplete {
 		return nil, nil
 	}
-	tuning := DefaultTuning
+	tuning := lockcmd.DefaultTuning
 	tuning.BatchWork, tuning.Steps = math.MaxInt32, previewSteps
 	t, err := RestoreWithTuning(tuning, bytes.NewReader(p.snapshot))
 	if err != nil {
 		return nil, err
 	}
-	start, waiters, earlier := t.Time(), map[Index]WaiterView{}, maps.Clone(t.tombstones)
+	start, waiters, earlier := t.Time(), map[lockcmd.Index]WaiterView{}, maps.Clone(t.tombstones)
 	for _, ns := range t.namespaces {
 		ns.sweepAll() // the subtable omits the backlog, which may have had waiters to grant
 		for r := ns.order.First; r != nil; r = r.order.Next {
@@ -79,11 +81,11 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 		}
 	}
 	steps := 0
-	apply := func(at Millis, commands ...Command) {
-		effects := t.Apply(Batch{Index: t.Index() + 1, Stamp: at, Version: t.globals.version, Commands: commands})
+	apply := func(at lockcmd.Millis, commands ...lockcmd.Command) {
+		effects := t.Apply(lockcmd.Batch{Index: t.Index() + 1, Stamp: at, Version: t.globals.version, Commands: commands})
 		steps += effects.Steps
 		for _, e := range effects.Events {
-			if e.Kind == EventOutcome {
+			if e.Kind == lockcmd.EventOutcome {
 				outcomes = append(outcomes, PredictedOutcome{Waiter: waiters[e.Arrival], Outcome: e.Outcome, Delay: at - start})
 			}
 		}

@@ -6,37 +6,41 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const maxTestDelay = 4
 
 // newTangle returns a random table with conversions, multi-lock and nested requests, and lock delays.
-func newTangle(rng *rand.Rand) (f *fixture, held []GrantRef) {
+func newTangle(rng *rand.Rand) (f *fixture, held []lockcmd.GrantRef) {
 	f = newFixture(5)
 	names := []string{"a", "a/1", "a/1/x", "a/2", "a/3", "b", "b/1", "b/2", "c", "d", "e"}
-	mode := func() Mode { return []Mode{IS, IX, S, S, SIX, X, X}[rng.IntN(7)] }
+	mode := func() lockcmd.Mode {
+		return []lockcmd.Mode{lockcmd.IS, lockcmd.IX, lockcmd.S, lockcmd.S, lockcmd.SIX, lockcmd.X, lockcmd.X}[rng.IntN(7)]
+	}
 	for range 5 + rng.IntN(30) {
 		order := rng.Perm(len(names))
-		c := f.acquireIn(mode(), SessionID(1+rng.IntN(5)), fmt.Sprint(rng.IntN(3)), names[order[0]])
+		c := f.acquireIn(mode(), lockcmd.SessionID(1+rng.IntN(5)), fmt.Sprint(rng.IntN(3)), names[order[0]])
 		c.Priority, c.LockDelay = rng.Int32N(2), max(0, maxTestDelay-rng.Int64N(12))
 		if rng.IntN(4) == 0 {
 			c.Claims[0] = permitsOf(c.Claims[0].Name, 1+rng.Uint32N(3), 3)
 		}
-		var command Command = c
+		var command lockcmd.Command = c
 		switch n := rng.IntN(20); {
 		case n == 0: // a tombstone that outlasts the test
 			c.WaitLimit, c.LockDelay, c.Owner = 0, 60_000, "crashed"
-			command = &RevokeGrant{Grant: f.apply([]Command{c}).Results[0].Grant.ID}
+			command = &lockcmd.RevokeGrant{Grant: f.apply([]lockcmd.Command{c}).Results[0].Grant.ID}
 		case n < 4 || held == nil:
-			c.Claims = append(c.Claims, Claim{Name: names[order[1]], Mode: mode()})
+			c.Claims = append(c.Claims, lockcmd.Claim{Name: names[order[1]], Mode: mode()})
 		case n < 7:
-			c.Parents = []GrantRef{held[rng.IntN(len(held))]}
+			c.Parents = []lockcmd.GrantRef{held[rng.IntN(len(held))]}
 		case n < 10:
 			g := held[rng.IntN(len(held))]
-			command = &Convert{Caller: f.caller(g.Session, 1000), Grant: g.Grant, Mode: mode(), WaitLimit: day}
+			command = &lockcmd.Convert{Caller: f.caller(g.Session, 1000), Grant: g.Grant, Mode: mode(), WaitLimit: day}
 		}
-		if r := f.apply([]Command{command}).Results[0]; r.Outcome == Granted {
-			held = append(held, GrantRef{Session: r.Session, Grant: r.Grant.ID})
+		if r := f.apply([]lockcmd.Command{command}).Results[0]; r.Outcome == lockcmd.Granted {
+			held = append(held, lockcmd.GrantRef{Session: r.Session, Grant: r.Grant.ID})
 		}
 	}
 	return f, held
@@ -54,13 +58,13 @@ func predict(t testing.TB, p *RevokePreview) (lines []string) {
 }
 
 // observe applies a revocation and waits out its lock delays. It formats the outcomes like predict.
-func (f *fixture) observe(commands ...Command) (lines []string, lost int) {
+func (f *fixture) observe(commands ...lockcmd.Command) (lines []string, lost int) {
 	for delay := range maxTestDelay + 1 {
 		for _, e := range f.apply(commands).Events {
-			if e.Kind == EventOutcome {
+			if e.Kind == lockcmd.EventOutcome {
 				lines = append(lines, fmt.Sprintln(e.Session, e.Request, e.Outcome, delay))
 			}
-			if e.Kind == EventGrantEnded {
+			if e.Kind == lockcmd.EventGrantEnded {
 				lost++
 			}
 		}
@@ -77,13 +81,13 @@ func TestPreviewMatchesRevocation(t *testing.T) {
 		f, held := newTangle(rng)
 		for _, i := range rng.Perm(len(held)) {
 			g := held[i]
-			var command Command = &RevokeGrant{Session: g.Session, Grant: g.Grant}
+			var command lockcmd.Command = &lockcmd.RevokeGrant{Session: g.Session, Grant: g.Grant}
 			if rng.IntN(4) == 0 {
-				g.Grant, command = 0, &RevokeSession{Session: g.Session}
+				g.Grant, command = 0, &lockcmd.RevokeSession{Session: g.Session}
 			}
 			p := f.PreviewRevoke(g.Session, g.Grant, 100)
 			if p == nil {
-				f.mustApply(t, command, Rejected)
+				f.mustApply(t, command, lockcmd.Rejected)
 				continue
 			}
 			want, lost := f.observe(command)
@@ -104,13 +108,13 @@ func TestPreviewMatchesRevocation(t *testing.T) {
 // HF-9.9, HF-30.4: a waiter's exemption from a drain can rest on a grant that is otherwise unrelated to it.
 func TestPreviewDuringDrain(t *testing.T) {
 	f := newFixture(2)
-	grant := f.mustApply(t, f.acquireX(1, "", "a"), Granted).Grant.ID
-	f.mustApply(t, f.acquireX(2, "holder", "b"), Granted)
-	f.mustApply(t, f.acquireX(2, "waiter", "a"), Queued)
-	f.mustApply(t, &EnableSharding{Name: "east", IsDirectory: true}, Done)
-	f.mustApply(t, &SetPlacement{Guard: f.Guard(), Placement: Placement{DefaultNamespace, 1, Draining, "west"}}, Done)
+	grant := f.mustApply(t, f.acquireX(1, "", "a"), lockcmd.Granted).Grant.ID
+	f.mustApply(t, f.acquireX(2, "holder", "b"), lockcmd.Granted)
+	f.mustApply(t, f.acquireX(2, "waiter", "a"), lockcmd.Queued)
+	f.mustApply(t, &lockcmd.EnableSharding{Name: "east", IsDirectory: true}, lockcmd.Done)
+	f.mustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: lockcmd.DefaultNamespace, Generation: 1, State: lockcmd.Draining, Home: "west"}}, lockcmd.Done)
 	got := predict(t, f.PreviewRevoke(1, grant, 100))
-	if want, _ := f.observe(&RevokeGrant{Session: 1, Grant: grant}); len(want) != 1 || !slices.Equal(got, want) {
+	if want, _ := f.observe(&lockcmd.RevokeGrant{Session: 1, Grant: grant}); len(want) != 1 || !slices.Equal(got, want) {
 		t.Errorf("predicted %q, want %q, which should be one grant", got, want)
 	}
 }
@@ -120,12 +124,12 @@ func TestPreviewDuringLockDelay(t *testing.T) {
 	f := newFixture(2)
 	holder, impatient := f.acquireX(1, "", "a"), f.acquireX(2, "", "a")
 	holder.LockDelay, impatient.WaitLimit = 60_000, 500
-	grant := f.mustApply(t, holder, Granted).Grant.ID
-	f.apply([]Command{
-		impatient, &OpenSession{Namespace: DefaultNamespace, TTL: 1000},
-		&Acquire{Caller: Caller{Session: 3, Request: 1}, Claims: holder.Claims, WaitLimit: day},
+	grant := f.mustApply(t, holder, lockcmd.Granted).Grant.ID
+	f.apply([]lockcmd.Command{
+		impatient, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 1000},
+		&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 3, Request: 1}, Claims: holder.Claims, WaitLimit: day},
 	})
-	want := []string{fmt.Sprintln(2, 1, WaitLimitReached, 500), fmt.Sprintln(3, 1, Granted, 60_000)}
+	want := []string{fmt.Sprintln(2, 1, lockcmd.WaitLimitReached, 500), fmt.Sprintln(3, 1, lockcmd.Granted, 60_000)}
 	if got := predict(t, f.PreviewRevoke(1, grant, 1)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -134,12 +138,12 @@ func TestPreviewDuringLockDelay(t *testing.T) {
 // HF-9.9
 func TestPreviewIsBounded(t *testing.T) {
 	f := newFixtureWithLocks(10, maxSubtableWork)
-	grant := f.mustApply(t, f.acquireX(1, "holder", "tenants/new"), Granted).Grant.ID
-	f.mustApply(t, f.acquireX(2, "waiter", "tenants/new"), Queued)
+	grant := f.mustApply(t, f.acquireX(1, "holder", "tenants/new"), lockcmd.Granted).Grant.ID
+	f.mustApply(t, f.acquireX(2, "waiter", "tenants/new"), lockcmd.Queued)
 	if p := f.PreviewRevoke(1, grant, 1); len(predict(t, p)) != 1 || len(p.snapshot) > 1000 {
 		t.Errorf("predicted %q from %d bytes, want one outcome from a few records", predict(t, p), len(p.snapshot))
 	}
-	f.mustApply(t, f.acquireX(3, "waiter", "tenants"), Queued)
+	f.mustApply(t, f.acquireX(3, "waiter", "tenants"), lockcmd.Queued)
 	if p := f.PreviewRevoke(1, grant, 1); !p.Incomplete || len(p.Lost) != 1 {
 		t.Errorf("incomplete %t with %d lost grants, want true and 1", p.Incomplete, len(p.Lost))
 	}
@@ -151,26 +155,26 @@ func TestSimulationIsBounded(t *testing.T) {
 	f := newFixture(1)
 	holder := f.acquireX(1, "holder", "x")
 	holder.LockDelay = 60_000
-	grant := f.mustApply(t, holder, Granted).Grant.ID
-	link := func(id string, first, second int) *Acquire {
+	grant := f.mustApply(t, holder, lockcmd.Granted).Grant.ID
+	link := func(id string, first, second int) *lockcmd.Acquire {
 		c := f.declared(id, fmt.Sprint("r", first), fmt.Sprint("r", second))
-		c.Declaration.Claims = append(c.Declaration.Claims, Claim{Name: "x", Mode: S})
+		c.Declaration.Claims = append(c.Declaration.Claims, lockcmd.Claim{Name: "x", Mode: lockcmd.S})
 		for i := range 16 {
-			c.Declaration.Claims = append(c.Declaration.Claims, Claim{Name: fmt.Sprint("s", i), Mode: S})
+			c.Declaration.Claims = append(c.Declaration.Claims, lockcmd.Claim{Name: fmt.Sprint("s", i), Mode: lockcmd.S})
 		}
-		slices.SortFunc(c.Declaration.Claims, func(a, b Claim) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(c.Declaration.Claims, func(a, b lockcmd.Claim) int { return strings.Compare(a.Name, b.Name) })
 		return c
 	}
 	for i := range jobs {
-		f.mustApply(t, link(fmt.Sprint("j", i), i, i+1), Granted)
+		f.mustApply(t, link(fmt.Sprint("j", i), i, i+1), lockcmd.Granted)
 	}
 	for i := range waits {
 		c := link(fmt.Sprint("j", i%jobs), i%jobs, i%jobs+1)
-		c.Claims, c.WaitLimit = []Claim{{Name: "x", Mode: S}}, 10_000+10*Millis(i)
-		f.mustApply(t, c, Queued)
+		c.Claims, c.WaitLimit = []lockcmd.Claim{{Name: "x", Mode: lockcmd.S}}, 10_000+10*lockcmd.Millis(i)
+		f.mustApply(t, c, lockcmd.Queued)
 	}
 	for i := range jobs {
-		f.mustApply(t, link(fmt.Sprint("k", i), jobs, 0), Queued)
+		f.mustApply(t, link(fmt.Sprint("k", i), jobs, 0), lockcmd.Queued)
 	}
 	p := f.PreviewRevoke(1, grant, 1)
 	if p.Incomplete {

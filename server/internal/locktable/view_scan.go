@@ -3,6 +3,8 @@ package locktable
 import (
 	"slices"
 	"strings"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Scans list the children of a name and search for substrings (HF-9.6). They use no index of their own,
@@ -22,8 +24,8 @@ const (
 type LockSummary struct {
 	Name        string
 	HasChildren bool
-	Restricted  bool // only part of the subtree was selected; the remaining fields are zero
-	Mode        Mode // the join of all holds
+	Restricted  bool         // only part of the subtree was selected; the remaining fields are zero
+	Mode        lockcmd.Mode // the join of all holds
 	Holders     int
 	Waiters     int
 	Tombstones  int
@@ -223,7 +225,7 @@ func (l *lock) summary() LockSummary {
 	if t := l.ns.t; s.Holders > 0 {
 		h := t.holds.At(l.firstHold())
 		s.Oldest, s.Mode = new(t.holderView(h)), l.held.join().Join(h.mode)
-		s.HasChildren = slices.ContainsFunc(s.Oldest.Grant.Claims, func(c Claim) bool { return descendantsOf(l.name).contains(c.Name) })
+		s.HasChildren = slices.ContainsFunc(s.Oldest.Grant.Claims, func(c lockcmd.Claim) bool { return descendantsOf(l.name).contains(c.Name) })
 	}
 	if !s.HasChildren && l.inflated() { // otherwise the oldest grant is the only user of the subtree
 		s.HasChildren = l.ns.names.hasAny(descendantsOf(l.name))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 type scanFunc func(namespace, selector string, roots []string, from string, limit int) ([]LockSummary, string)
@@ -24,7 +25,7 @@ func (f *fixture) scanQuery(namespace, query string, roots []string, from string
 func scanUpTo(limit int, scan scanFunc, selector string, roots ...string) (all []LockSummary, steps int) {
 	for from := ""; steps == 0 || from != "" && len(all) < limit; steps++ {
 		var locks []LockSummary
-		locks, from = scan(DefaultNamespace, selector, roots, from, limit-len(all))
+		locks, from = scan(lockcmd.DefaultNamespace, selector, roots, from, limit-len(all))
 		all = append(all, locks...)
 	}
 	return all, steps
@@ -39,9 +40,9 @@ func TestScansMatchBruteForce(t *testing.T) {
 		for range rng.IntN(9) {
 			name += []string{"-", "0", "a", "B", "é", "/a", "/a", "/-"}[rng.IntN(8)]
 		}
-		f.mustApply(t, f.acquireIn(S, 1, fmt.Sprint(i), name), Granted)
+		f.mustApply(t, f.acquireIn(lockcmd.S, 1, fmt.Sprint(i), name), lockcmd.Granted)
 		holders[name]++
-		ancestors(name, func(a string) { holders[a], parents[a] = holders[a]+1, true })
+		lockcmd.Ancestors(name, func(a string) { holders[a], parents[a] = holders[a]+1, true })
 	}
 	names := slices.Sorted(maps.Keys(holders))
 	check := func(match func(string) bool, scan scanFunc, selector string, roots ...string) {
@@ -54,7 +55,7 @@ func TestScansMatchBruteForce(t *testing.T) {
 		}
 	}
 	for _, parent := range []string{"", "a", "a-", "a0", "a/a", "a/a/a", "aé", "missing"} {
-		check(func(name string) bool { return parentOf(name) == parent }, f.ScanChildren, parent, parent)
+		check(func(name string) bool { return lockcmd.ParentOf(name) == parent }, f.ScanChildren, parent, parent)
 	}
 	for _, roots := range [][]string{{""}, {"a", "a-", "a0", "aB/a", "missing"}} {
 		for _, query := range []string{"A", "b0/a", "ééé", "missing"} {
@@ -86,7 +87,7 @@ func BenchmarkScanMillion(b *testing.B) {
 		b.Run(shape, func(b *testing.B) {
 			f, rng := newFixture(1000), rand.New(rand.NewPCG(1, 2))
 			for i := range 1_000_000 {
-				f.mustApply(b, &Acquire{Caller: Caller{Session: SessionID(1 + i%1000)}, Claims: []Claim{{Name: name(rng.Uint64()), Mode: X}}}, Granted)
+				f.mustApply(b, &lockcmd.Acquire{Caller: lockcmd.Caller{Session: lockcmd.SessionID(1 + i%1000)}, Claims: []lockcmd.Claim{{Name: name(rng.Uint64()), Mode: lockcmd.X}}}, lockcmd.Granted)
 			}
 			runtime.GC()
 			b.Run("top level", benchmarkScan(f.ScanChildren, "", "", 1))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -37,7 +38,7 @@ func (t *Table) Occupancy(namespace, prefix string) (grants, waiters int) {
 }
 
 // GrantAge returns for how long a grant has been held. held is false if it has ended.
-func (t *Table) GrantAge(id GrantID) (age Millis, held bool) {
+func (t *Table) GrantAge(id lockcmd.GrantID) (age lockcmd.Millis, held bool) {
 	if g := t.grant(id); g != nil {
 		return t.globals.time - g.grantedAt, true
 	}
@@ -46,7 +47,7 @@ func (t *Table) GrantAge(id GrantID) (age Millis, held bool) {
 
 // OldestGrants visits the limit oldest grants at or below prefix. It returns false if there were too
 // many sessions with grants to examine all of them.
-func (t *Table) OldestGrants(namespace, prefix string, limit int, visit func(namespace string, h GrantHolder)) (complete bool) {
+func (t *Table) OldestGrants(namespace, prefix string, limit int, visit func(namespace string, h lockcmd.GrantHolder)) (complete bool) {
 	if grants, _ := t.Occupancy(namespace, prefix); grants == 0 {
 		return true
 	}
@@ -105,9 +106,9 @@ func (t *Table) matchingNamespaces(name string) iter.Seq[*namespace] {
 // CurrentWait describes a queued request.
 type CurrentWait struct {
 	Namespace string
-	Claims    []Claim // named claims; shared with the table, so read-only
-	Waited    Millis
-	Blocking  *Blocking // as in EventQueued
+	Claims    []lockcmd.Claim // named claims; shared with the table, so read-only
+	Waited    lockcmd.Millis
+	Blocking  *lockcmd.Blocking // as in lockcmd.EventQueued
 }
 
 // CurrentWaits returns the first waiters at or below prefix, and whether those are all. It stops once
@@ -123,7 +124,7 @@ func (t *Table) CurrentWaits(namespace, prefix string, maxClaims int) (waits []C
 		for r := range ns.eachWaiter(prefix, upgrades) {
 			w := CurrentWait{Namespace: ns.name, Claims: r.named, Waited: t.globals.time - r.arrivedAt}
 			if g, l := r.firstBlockingGrant(); g != nil {
-				w.Blocking = &Blocking{Name: l.name, Holder: g.holder(g.namedClaims(nil)), Requests: 1, Time: r.timeBlockedBy(g)}
+				w.Blocking = &lockcmd.Blocking{Name: l.name, Holder: g.holder(g.namedClaims(nil)), Requests: 1, Time: r.timeBlockedBy(g)}
 				for range g.eachHold() {
 					maxClaims--
 				}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -27,7 +28,7 @@ type subtable struct {
 // conflictSet identifies the waiters, or else the holds and tombstones, that conflict with a claim.
 type conflictSet struct {
 	lock    *lock
-	mode    Mode
+	mode    lockcmd.Mode
 	waiters bool
 }
 
@@ -121,7 +122,7 @@ func (x *subtable) followRequest(r *request) {
 		x.add(parent)
 	}
 	x.addSuspensions(r.ns)
-	if x.t.draining[r.ns.name] == Draining && x.visit(drainedSession{r.session}) {
+	if x.t.draining[r.ns.name] == lockcmd.Draining && x.visit(drainedSession{r.session}) {
 		x.addWholeSession(r.session)
 	}
 	for i := range r.entries { // a deferred request has the wanted modes once it is admitted
@@ -138,7 +139,7 @@ func (x *subtable) addSuspensions(ns *namespace) {
 	for _, f := range x.t.freezes[ns.name] {
 		x.add(f)
 	}
-	if p := x.t.admission.placements[ns.name]; p != nil {
+	if p := x.t.placements[ns.name]; p != nil {
 		x.add(p)
 	}
 }
@@ -161,25 +162,25 @@ func (x *subtable) followOwner(o *owner) {
 	}
 }
 
-func (x *subtable) addWaiters(l *lock, mode Mode) {
+func (x *subtable) addWaiters(l *lock, mode lockcmd.Mode) {
 	x.addSemaphore(l.semaphore)
 	if !x.visit(conflictSet{l, mode, true}) {
 		return
 	}
 	for m, qe := range l.firstOf {
-		for ; qe != nil && !compatible[mode][m] && x.spend(0); qe = qe.nextInMode {
+		for ; qe != nil && !mode.Compatible(lockcmd.Mode(m)) && x.spend(0); qe = qe.nextInMode {
 			x.add(qe.request)
 		}
 	}
 }
 
-func (x *subtable) addHolders(l *lock, mode Mode) {
+func (x *subtable) addHolders(l *lock, mode lockcmd.Mode) {
 	if !x.visit(conflictSet{l, mode, false}) {
 		return
 	}
 	if l.conflictingHolds(mode) > 0 && x.spend(l.holders()) {
 		for h := range l.eachHold() {
-			if !compatible[mode][h.mode] {
+			if !mode.Compatible(h.mode) {
 				x.add(x.t.grantOf(h))
 			}
 		}

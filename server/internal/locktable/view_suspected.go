@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Suspected deadlocks (HF-8.8).
@@ -20,7 +21,7 @@ import (
 
 const (
 	// suspectAfter is how long a request must have waited for the same grant to create an edge.
-	suspectAfter Millis = 10_000
+	suspectAfter lockcmd.Millis = 10_000
 	// maxSuspectSteps limits the steps for building the graph of a namespace, and again for searching it.
 	maxSuspectSteps = 1 << 18
 )
@@ -28,19 +29,19 @@ const (
 // SuspectedDeadlock is a cycle of sessions that have long waited for each other's grants.
 type SuspectedDeadlock struct {
 	Sessions []SuspectedSession // the first maxCycleSteps; each waits for the next
-	Since    Millis             // when the last edge appeared
+	Since    lockcmd.Millis     // when the last edge appeared
 }
 
 // SuspectedSession is one session of a SuspectedDeadlock.
 type SuspectedSession struct {
-	ID           SessionID
+	ID           lockcmd.SessionID
 	Principal    string
 	Metadata     string
-	Held         Claim // blocks the previous session
-	Grant        GrantID
-	GrantedAt    Millis
-	Wanted       Claim
-	ArrivedAt    Millis
+	Held         lockcmd.Claim // blocks the previous session
+	Grant        lockcmd.GrantID
+	GrantedAt    lockcmd.Millis
+	Wanted       lockcmd.Claim
+	ArrivedAt    lockcmd.Millis
 	BehindWaiter bool // the next session's grant blocks a request ahead of this one
 }
 
@@ -114,14 +115,14 @@ type stall struct {
 	entry   *queueEntry
 	blocked *queueEntry // entry, or that of the request ahead which the grant blocks
 	grant   *grant
-	mode    Mode   // in which the grant holds blocked.lock
-	since   Millis // the latest of the grant's time and the arrivals of the requests in between
+	mode    lockcmd.Mode   // in which the grant holds blocked.lock
+	since   lockcmd.Millis // the latest of the grant's time and the arrivals of the requests in between
 }
 
 // sessionGraph implements [waitgraph.Graph]. Views run concurrently, so it keeps all its state to itself.
 type sessionGraph struct {
 	meter     meter
-	cutoff    Millis // requests and grants after this time are ignored
+	cutoff    lockcmd.Millis // requests and grants after this time are ignored
 	nodes     []*sessionNode
 	nodeOf    map[*session]*sessionNode
 	ahead     map[*request][]stall // caches stallsOf for the requests that others wait behind
@@ -204,7 +205,7 @@ func (g *sessionGraph) stallsOf(stalls []stall, r *request) []stall {
 			}
 		}
 		if holder := qe.lock.permitHolder(qe.take); holder != nil && qe.needsPermitsOf(holder) {
-			add(stall{qe, qe, holder, IX, holder.grantedAt})
+			add(stall{qe, qe, holder, lockcmd.IX, holder.grantedAt})
 		}
 	}
 	for i := range r.entries {
@@ -232,7 +233,7 @@ func (g *sessionGraph) stallsAhead(r *request) []stall {
 
 // needsPermitsOf reports whether the entry's permits would not be free even if all other grants ended.
 func (qe *queueEntry) needsPermitsOf(g *grant) bool {
-	held := qe.lock.claimOf(g, IX)
+	held := qe.lock.claimOf(g, lockcmd.IX)
 	return held.Take > held.Permits-qe.take
 }
 

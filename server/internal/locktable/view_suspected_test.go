@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // sleep advances cluster time.
-func (f *fixture) sleep(d Millis) {
+func (f *fixture) sleep(d lockcmd.Millis) {
 	f.index += uint64(d) - 1
 	f.apply(nil)
 }
@@ -17,26 +19,26 @@ func (f *fixture) sleep(d Millis) {
 // of three permits), "release 1" (the grant of the first step) and "sleep 500" (ms).
 func (f *fixture) run(t *testing.T, script string) {
 	t.Helper()
-	var results []Result
+	var results []lockcmd.Result
 	for step := range strings.SplitSeq(script, ", ") {
 		var n int
 		var mode, name string
-		var result Result
+		var result lockcmd.Result
 		if _, err := fmt.Sscanf(step, "sleep %d", &n); err == nil {
-			f.sleep(Millis(n))
+			f.sleep(lockcmd.Millis(n))
 		} else if _, err := fmt.Sscanf(step, "release %d", &n); err == nil {
 			held := results[n-1]
-			result = f.apply([]Command{&Release{Caller: f.caller(held.Session, 1000), Grant: held.Grant.ID}}).Results[0]
+			result = f.apply([]lockcmd.Command{&lockcmd.Release{Caller: f.caller(held.Session, 1000), Grant: held.Grant.ID}}).Results[0]
 		} else if _, err := fmt.Sscanf(step, "%d %s %s", &n, &mode, &name); err == nil {
-			c := f.acquireIn(map[string]Mode{"S": S, "X": X}[mode], SessionID(n), fmt.Sprint(f.index), name)
+			c := f.acquireIn(map[string]lockcmd.Mode{"S": lockcmd.S, "X": lockcmd.X}[mode], lockcmd.SessionID(n), fmt.Sprint(f.index), name)
 			if _, err := fmt.Sscanf(mode, "%d/%d", &c.Claims[0].Take, &c.Claims[0].Permits); err == nil {
-				c.Claims[0].Mode = IX
+				c.Claims[0].Mode = lockcmd.IX
 			}
-			result = f.apply([]Command{c}).Results[0]
+			result = f.apply([]lockcmd.Command{c}).Results[0]
 		} else {
 			t.Fatalf("invalid step %q", step)
 		}
-		if result.Rejection != NoRejection {
+		if result.Rejection != lockcmd.NoRejection {
 			t.Fatalf("%s: %+v", step, result)
 		}
 		results = append(results, result)
@@ -88,7 +90,7 @@ func TestSuspectedDeadlocks(t *testing.T) {
 			f := newFixture(4)
 			f.run(t, test.script)
 			for _, table := range []*Table{f.Table, f.restored(t)} {
-				found, complete := table.SuspectedDeadlocks(DefaultNamespace)
+				found, complete := table.SuspectedDeadlocks(lockcmd.DefaultNamespace)
 				if got := formatSuspected(found); got != test.want || !complete {
 					t.Errorf("got %q (complete: %t), want %q", got, complete, test.want)
 				}
@@ -102,14 +104,14 @@ func TestSuspectedDeadlockBehindLongQueue(t *testing.T) {
 	f := newFixture(3)
 	f.run(t, "3 X hot")
 	for range 50 {
-		var commands []Command
+		var commands []lockcmd.Command
 		for range 1000 {
 			commands = append(commands, f.acquireX(3, fmt.Sprint("w", f.requests[3]), "hot"))
 		}
 		f.apply(commands)
 	}
 	f.run(t, "1 X a, 2 X b, 1 X b, 2 X a, sleep 10000")
-	found, complete := f.SuspectedDeadlocks(DefaultNamespace)
+	found, complete := f.SuspectedDeadlocks(lockcmd.DefaultNamespace)
 	const want = "1 holds a wants b, 2 holds b wants a; 3 holds hot wants hot"
 	if got := formatSuspected(found); got != want || !complete || f.waiterCount != 50_002 {
 		t.Errorf("got %q with %d waiters (complete: %t), want %q", got, f.waiterCount, complete, want)
@@ -130,7 +132,7 @@ func TestSuspectedDeadlockLimits(t *testing.T) {
 		waits = append(waits, fmt.Sprintf("%d X n%d", s, next))
 	}
 	f.run(t, strings.Join(slices.Concat(holds, waits, []string{"sleep 10000"}), ", "))
-	found, complete := f.SuspectedDeadlocks(DefaultNamespace)
+	found, complete := f.SuspectedDeadlocks(lockcmd.DefaultNamespace)
 	if len(found) != 1 || len(found[0].Sessions) != maxCycleSteps || complete {
 		t.Errorf("got %q (complete: %t), want the start of the ring from an incomplete search", formatSuspected(found), complete)
 	}

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Tenants returns, in order, the first limit namespaces or principals that have state, do not sort before
 // from, and match (HF-9.5).
-func (t *Table) Tenants(scope QuotaScope, from string, limit int, match func(name string) bool) []string {
+func (t *Table) Tenants(scope lockcmd.QuotaScope, from string, limit int, match func(name string) bool) []string {
 	first := smallest[string]{limit: limit, less: cmp.Less[string]}
 	for name := range t.accounts[scope] {
 		if name >= from && first.wants(name) && match(name) {
@@ -20,7 +22,7 @@ func (t *Table) Tenants(scope QuotaScope, from string, limit int, match func(nam
 
 // QuotaPeak is the usage of the tenant that is closest to one limit in the policy.
 type QuotaPeak struct {
-	QuotaLimit
+	lockcmd.QuotaLimit
 	Quota  string // namespace or principal that the policy names, which may be the wildcard
 	Tenant string // empty if Used is 0
 	Used   int64
@@ -29,15 +31,15 @@ type QuotaPeak struct {
 // QuotaPeaks returns one element for each limit on replicated state, in the order of the policy. It visits
 // every tenant once.
 func (t *Table) QuotaPeaks() (peaks []QuotaPeak) {
-	first := map[[scopeCount]string]int{} // index in peaks, by the quota's namespace and principal
+	first := map[[lockcmd.ScopeCount]string]int{} // index in peaks, by the quota's namespace and principal
 	for _, q := range t.admission.Policy.Document().Quotas {
 		first[[...]string{q.Namespace, q.Principal}] = len(peaks)
-		scope := NamespaceScope
+		scope := lockcmd.NamespaceScope
 		if q.Namespace == "" {
-			scope = PrincipalScope
+			scope = lockcmd.PrincipalScope
 		}
 		for i, limit := range [...]uint64{uint64(q.MaxSessions), uint64(q.MaxGrants), uint64(q.MaxWaiters), q.MaxBytes} {
-			peaks = append(peaks, QuotaPeak{QuotaLimit: QuotaLimit{scope, ResourceSessions + Resource(i), limit}, Quota: q.Namespace + q.Principal})
+			peaks = append(peaks, QuotaPeak{QuotaLimit: lockcmd.QuotaLimit{Scope: scope, Resource: lockcmd.ResourceSessions + lockcmd.Resource(i), Max: limit}, Quota: q.Namespace + q.Principal})
 		}
 	}
 	if len(peaks) == 0 {

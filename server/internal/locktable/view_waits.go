@@ -1,8 +1,9 @@
 package locktable
 
 import (
-	"cmp"
 	"slices"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxWaitScan limits the claims that a list of waits examines, and the blockers that it counts.
@@ -25,11 +26,11 @@ type WaitList struct {
 }
 
 // LongestWaits lists up to limit of the oldest matching requests that arrived after a position.
-func (t *Table) LongestWaits(namespace string, match func(Claim) bool, after Index, limit int) WaitList {
-	oldest := smallest[*request]{limit: limit, less: func(a, b *request) bool { return a.arrival.before(b.arrival) }}
+func (t *Table) LongestWaits(namespace string, match func(lockcmd.Claim) bool, after lockcmd.Index, limit int) WaitList {
+	oldest := smallest[*request]{limit: limit, less: func(a, b *request) bool { return a.arrival.Before(b.arrival) }}
 	remaining := 0
 	list := t.visitWaits(namespace, match, func(r *request) {
-		if after.before(r.arrival) {
+		if after.Before(r.arrival) {
 			oldest.add(r)
 			remaining++
 		}
@@ -41,7 +42,7 @@ func (t *Table) LongestWaits(namespace string, match func(Claim) bool, after Ind
 
 // SampleWaits groups the matching requests by where they wait, and takes the oldest from each group in turn.
 // The first of a group has its size.
-func (t *Table) SampleWaits(namespace string, match func(Claim) bool, limit int) WaitList {
+func (t *Table) SampleWaits(namespace string, match func(lockcmd.Claim) bool, limit int) WaitList {
 	type member struct {
 		*request
 		group waitGroup
@@ -49,12 +50,10 @@ func (t *Table) SampleWaits(namespace string, match func(Claim) bool, limit int)
 	}
 	var members []member
 	list := t.visitWaits(namespace, match, func(r *request) { members = append(members, member{request: r, group: r.waitGroup()}) })
-	slices.SortFunc(members, func(a, b member) int {
-		return cmp.Or(cmp.Compare(a.arrival.Entry, b.arrival.Entry), cmp.Compare(a.arrival.Offset, b.arrival.Offset))
-	})
+	slices.SortFunc(members, func(a, b member) int { return a.arrival.Compare(b.arrival) })
 	sizes := map[waitGroup]int{}
 	first := smallest[member]{limit: limit, less: func(a, b member) bool {
-		return a.rank < b.rank || a.rank == b.rank && a.arrival.before(b.arrival)
+		return a.rank < b.rank || a.rank == b.rank && a.arrival.Before(b.arrival)
 	}}
 	for _, m := range members {
 		m.rank = sizes[m.group]
@@ -75,7 +74,7 @@ func (t *Table) SampleWaits(namespace string, match func(Claim) bool, limit int)
 	return list
 }
 
-func (t *Table) visitWaits(namespace string, match func(Claim) bool, visit func(*request)) (list WaitList) {
+func (t *Table) visitWaits(namespace string, match func(lockcmd.Claim) bool, visit func(*request)) (list WaitList) {
 	ns := t.namespaces[namespace]
 	if ns == nil {
 		return list
@@ -95,7 +94,7 @@ func (t *Table) visitWaits(namespace string, match func(Claim) bool, visit func(
 // waitGroup is where a request is held up. Requests with the same one wait for the same holders there.
 type waitGroup struct {
 	name string
-	mode Mode
+	mode lockcmd.Mode
 }
 
 // waitGroup returns the first lock whose holders or tombstones conflict with r, or else its first claim. It
@@ -132,14 +131,14 @@ func (t *Table) waitViews(requests []*request) (views []WaitView) {
 // SessionDetails describes a live or ended session with its oldest grants and waits (HF-9.8).
 type SessionDetails struct {
 	Session SessionView
-	Ended   EndReason
+	Ended   lockcmd.EndReason
 	Detail  string
 	Grants  []HolderView
 	Waits   []WaitView
 }
 
 // SessionDetails lists up to limit grants and limit waits. It returns zero for an unknown session.
-func (t *Table) SessionDetails(id SessionID, limit int) SessionDetails {
+func (t *Table) SessionDetails(id lockcmd.SessionID, limit int) SessionDetails {
 	s := t.sessions[id]
 	if s == nil {
 		return SessionDetails{}
@@ -170,7 +169,7 @@ const maxSearchedRequests = 16
 
 // MatchSession reports whether a live session has a match in its description or, failing that, in the metadata
 // of a grant or wait, which it then returns (HF-9.1).
-func (t *Table) MatchSession(id SessionID, match func(text string) bool) (metadata string, ok bool) {
+func (t *Table) MatchSession(id lockcmd.SessionID, match func(text string) bool) (metadata string, ok bool) {
 	s := t.sessions[id]
 	if v := s.view(); match(v.Metadata) || match(v.Principal) {
 		return "", true
@@ -189,7 +188,7 @@ func (t *Table) MatchSession(id SessionID, match func(text string) bool) (metada
 }
 
 // SessionClient returns the principal and metadata of a session, which may have ended.
-func (t *Table) SessionClient(id SessionID) (principal, metadata string, known bool) {
+func (t *Table) SessionClient(id lockcmd.SessionID) (principal, metadata string, known bool) {
 	s := t.sessions[id]
 	if s == nil {
 		return "", "", false

@@ -1,8 +1,10 @@
 package locktable
 
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+
 // abortWait removes a waiter from the queues and fixes its outcome. The request stays in the state
 // until finishAborted delivers that outcome, possibly from the backlog (HF-2.3, HF-2.3a).
-func (t *Table) abortWait(r *request, outcome Outcome, ended EndReason, detail string) {
+func (t *Table) abortWait(r *request, outcome lockcmd.Outcome, ended lockcmd.EndReason, detail string) {
 	t.store.touch(r.header())
 	t.wakeBehind(r)
 	t.detachWait(r)
@@ -18,22 +20,22 @@ func (t *Table) detachWait(r *request) {
 	t.meter.add(entitySteps + r.size())
 	r.ns.queueSize.add(r.session.principal, -r.size())
 	t.waiterCount--
-	r.session.tenant.charge(Usage{Waiters: -1, Bytes: -r.bytes()})
+	r.session.tenant.charge(lockcmd.Usage{Waiters: -1, Bytes: -r.bytes()})
 	if r.converts == 0 {
 		r.session.queuedAcquires--
-		r.session.tenant.charge(Usage{Grants: -1})
+		r.session.tenant.charge(lockcmd.Usage{Grants: -1})
 	}
 	r.owner.removeWait(r)
 	r.ns.removeChild(r)
 	if r.Declaration != nil {
 		r.leaveJob()
 	}
-	r.predecessor = Index{}
+	r.predecessor = lockcmd.Index{}
 }
 
 // finishAborted delivers the outcome that abortWait recorded.
 func (t *Table) finishAborted(r *request) {
-	t.finishWait(r, Result{Outcome: r.abortOutcome, Ended: r.ended, Detail: r.detail, Cause: r.cause})
+	t.finishWait(r, lockcmd.Result{Outcome: r.abortOutcome, Ended: r.ended, Detail: r.detail, Cause: r.cause})
 }
 
 // finishAbortedNow delivers an aborted request's outcome as the result of the current command. The
@@ -45,9 +47,9 @@ func (t *Table) finishAbortedNow(r *request) {
 	t.grantWaitersOrDefer(r.ns)
 }
 
-// finishWait deletes a detached request, caches its final result and emits its only EventOutcome
+// finishWait deletes a detached request, caches its final result and emits its only lockcmd.EventOutcome
 // (HF-4.2).
-func (t *Table) finishWait(r *request, final Result) {
+func (t *Table) finishWait(r *request, final lockcmd.Result) {
 	s := r.session
 	if r.id != 0 {
 		delete(s.waitsByID, r.id)
@@ -60,8 +62,8 @@ func (t *Table) finishWait(r *request, final Result) {
 	if r.id != 0 && (s.alive() || s.implicit) {
 		t.addDedupEntry(s, r.id, r.digest, dedupWaitable, &final)
 	}
-	t.emit(Event{
-		Kind: EventOutcome, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: r.ownerKey,
+	t.emit(lockcmd.Event{
+		Kind: lockcmd.EventOutcome, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: r.ownerKey,
 		Request: r.id, Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
 		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cause: final.Cause, Cycle: final.Cycle,
 		SessionMetadata: s.metadata, Metadata: r.Metadata, Waited: t.globals.time - r.arrivedAt,
@@ -73,7 +75,7 @@ func (t *Table) finishWait(r *request, final Result) {
 		res.Ended, res.Detail, res.Cause = final.Ended, final.Detail, final.Cause
 		res.Blockers, res.BlockersTotal = final.Blockers, final.BlockersTotal
 	}
-	t.endImplicit(s, Closed, "")
+	t.endImplicit(s, lockcmd.Closed, "")
 	if t.currentRequest == r {
 		t.result.SessionDeadline = 0
 		t.setResultSession(s)
@@ -86,12 +88,12 @@ func (t *Table) finishWait(r *request, final Result) {
 func (t *Table) grantWaiter(r *request) {
 	t.store.touch(r.header())
 	o := r.owner
-	var final Result
+	var final lockcmd.Result
 	if r.grant != nil {
 		t.wakeBehind(r) // children of the grant wait for the conversion, but not for the grant
 		t.detachWait(r)
 		t.upgrade(r.grant, r.named[0])
-		final = Result{Outcome: Granted, Grant: t.grantInfo(r.grant)}
+		final = lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(r.grant)}
 	} else {
 		final = t.grantQueuedAcquire(r)
 	}
@@ -100,7 +102,7 @@ func (t *Table) grantWaiter(r *request) {
 	o.removeIfIdle()
 }
 
-func (t *Table) grantQueuedAcquire(r *request) Result {
+func (t *Table) grantQueuedAcquire(r *request) lockcmd.Result {
 	claims, locks := t.claimsAndLocks(r)
 	g := r.owner.coveringGrant(claims, locks)
 	if g != nil {
@@ -112,7 +114,7 @@ func (t *Table) grantQueuedAcquire(r *request) Result {
 			return heldByOwnGrant(g, r.named)
 		}
 		t.reenter(g, r.Lease)
-		return Result{Outcome: Granted, Grant: t.grantInfo(g)}
+		return lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(g)}
 	}
 	s := r.session
 	spec := grantSpec{
@@ -122,12 +124,12 @@ func (t *Table) grantQueuedAcquire(r *request) Result {
 	spec.inherited = r.inherited.orEarlier(t.inheritedDeadline(&spec))
 	g = t.newGrant(&spec)
 	t.startImplicitTTL(s, r.id)
-	return Result{Outcome: Granted, Grant: t.grantInfo(g)}
+	return lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(g)}
 }
 
 // claimsAndLocks returns a waiter's expanded claims and their locks. It reuses the buffers of
 // expandClaims and findAll.
-func (t *Table) claimsAndLocks(r *request) ([]Claim, []*lock) {
+func (t *Table) claimsAndLocks(r *request) ([]lockcmd.Claim, []*lock) {
 	t.claimBuf, t.lockBuf = t.claimBuf[:0], t.lockBuf[:0]
 	for i := range r.entries {
 		qe := &r.entries[i]

@@ -3,6 +3,8 @@ package locktable
 import (
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Threads that share a session and an owner key can queue thousands of requests for one lock. A
@@ -10,15 +12,15 @@ import (
 func TestManyWaitsOfOneOwner(t *testing.T) {
 	const waits, each = 8000, 1000
 	f := newFixture(2)
-	f.apply([]Command{&Acquire{Caller: f.caller(1, 0), Claims: []Claim{{Name: "a", Mode: X}}}})
+	f.apply([]lockcmd.Command{&lockcmd.Acquire{Caller: f.caller(1, 0), Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}}})
 	before := cpuTime()
 	for range waits / each {
-		var commands []Command
+		var commands []lockcmd.Command
 		for range each {
-			commands = append(commands, &Acquire{Caller: f.caller(2, 0), Claims: []Claim{{Name: "a", Mode: X}}, WaitLimit: day})
+			commands = append(commands, &lockcmd.Acquire{Caller: f.caller(2, 0), Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}, WaitLimit: day})
 		}
 		for _, r := range f.apply(commands).Results {
-			if r.Outcome != Queued {
+			if r.Outcome != lockcmd.Queued {
 				t.Fatalf("got %v, want Queued", r)
 			}
 		}
@@ -31,28 +33,28 @@ func TestManyWaitsOfOneOwner(t *testing.T) {
 // HF-2.3a: if a Cancel delivers the outcome of a timed-out wait before the backlog does, the
 // waiters behind it must still be granted.
 func TestCancelOfAbortedWaitWakesQueue(t *testing.T) {
-	tuning := DefaultTuning
+	tuning := lockcmd.DefaultTuning
 	tuning.BatchWork = 1
 	table := NewWithTuning(tuning)
 	index := uint64(0)
-	apply := func(at Millis, commands ...Command) Effects {
+	apply := func(at lockcmd.Millis, commands ...lockcmd.Command) lockcmd.Effects {
 		index++
-		return table.Apply(Batch{Index: index, Stamp: at, Version: 1, Commands: commands})
+		return table.Apply(lockcmd.Batch{Index: index, Stamp: at, Version: 1, Commands: commands})
 	}
-	apply(1, &Bootstrap{ClusterID: "c"}, &OpenSession{Namespace: "full", TTL: 1000},
-		&OpenSession{Namespace: "b", TTL: day}, &OpenSession{Namespace: "b", TTL: day}, &OpenSession{Namespace: "b", TTL: day})
-	acquire := func(s SessionID, mode Mode, wait Millis) *Acquire {
-		return &Acquire{Caller: Caller{Session: s, Request: 1}, Claims: []Claim{{Name: "n", Mode: mode}}, WaitLimit: wait}
+	apply(1, &lockcmd.Bootstrap{ClusterID: "c"}, &lockcmd.OpenSession{Namespace: "full", TTL: 1000},
+		&lockcmd.OpenSession{Namespace: "b", TTL: day}, &lockcmd.OpenSession{Namespace: "b", TTL: day}, &lockcmd.OpenSession{Namespace: "b", TTL: day})
+	acquire := func(s lockcmd.SessionID, mode lockcmd.Mode, wait lockcmd.Millis) *lockcmd.Acquire {
+		return &lockcmd.Acquire{Caller: lockcmd.Caller{Session: s, Request: 1}, Claims: []lockcmd.Claim{{Name: "n", Mode: mode}}, WaitLimit: wait}
 	}
-	apply(1, acquire(1, X, 0), acquire(2, S, 0), acquire(3, X, 1001), acquire(4, S, day))
-	effects := apply(2000, &Cancel{Caller: Caller{Session: 3, Request: 1}})
-	if got := effects.Results[0].Outcome; got != WaitLimitReached {
+	apply(1, acquire(1, lockcmd.X, 0), acquire(2, lockcmd.S, 0), acquire(3, lockcmd.X, 1001), acquire(4, lockcmd.S, day))
+	effects := apply(2000, &lockcmd.Cancel{Caller: lockcmd.Caller{Session: 3, Request: 1}})
+	if got := effects.Results[0].Outcome; got != lockcmd.WaitLimitReached {
 		t.Fatalf("got outcome %v, want WaitLimitReached", got)
 	}
 	for range 5 {
 		effects = apply(2000)
 	}
-	if got := apply(2000, acquire(4, S, day)).Results[0].Outcome; got != Granted {
+	if got := apply(2000, acquire(4, lockcmd.S, day)).Results[0].Outcome; got != lockcmd.Granted {
 		t.Errorf("next waiter has outcome %v, want Granted (backlog: %v)", got, effects.Backlog)
 	}
 }

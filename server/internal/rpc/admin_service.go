@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -77,7 +78,7 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 	}
 	resp, forgotten := &v1.ListDeadlocksResponse{}, map[*v1.CycleStep]history.Sighting{}
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
-		visible := func(step locktable.CycleStep) bool { return t.filter.Visible(step.Name) }
+		visible := func(step lockcmd.CycleStep) bool { return t.filter.Visible(step.Name) }
 		for _, d := range t.Deadlocks(namespace, math.MaxInt) { // The table retains only 1,000.
 			if len(resp.Deadlocks) < size && slices.ContainsFunc(d.Cycle, visible) {
 				resp.Deadlocks = append(resp.Deadlocks, t.describeDeadlock(&d, forgotten))

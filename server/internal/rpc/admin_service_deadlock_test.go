@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -22,17 +23,17 @@ func TestDeadlockReportOutlivesItsSessions(t *testing.T) {
 	})
 	defer config.History.Close()
 	s, start := adminService{New(config)}, time.Now()
-	apply := func(commands ...locktable.Command) { // one entry per second
+	apply := func(commands ...lockcmd.Command) { // one entry per second
 		index := node.table.Index() + 1
-		effects := node.table.Apply(locktable.Batch{Index: index, Version: 1, Stamp: int64(index) * 1000, Commands: commands})
+		effects := node.table.Apply(lockcmd.Batch{Index: index, Version: 1, Stamp: int64(index) * 1000, Commands: commands})
 		config.History.Applied(&journal.Entry{Appended: start.Add(time.Duration(index) * time.Second), Commands: commands, Effects: effects})
 	}
 	apply(openSessionCommand("first"), openSessionCommand("second"))
-	sessions, _ := node.table.Sessions(locktable.DefaultNamespace, 0, 2)
+	sessions, _ := node.table.Sessions(lockcmd.DefaultNamespace, 0, 2)
 	for i, name := range []string{"a", "b", "b", "a"} {
-		apply(&locktable.Acquire{
-			Caller: locktable.Caller{Session: sessions[i%2].ID, Request: uint64(i + 1)}, Owner: "o", WaitLimit: 60_000,
-			Claims: []locktable.Claim{{Name: name, Mode: locktable.X}},
+		apply(&lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: sessions[i%2].ID, Request: uint64(i + 1)}, Owner: "o", WaitLimit: 60_000,
+			Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}},
 		})
 	}
 	want := fmt.Sprint(sessions[0].Metadata, sessions[1].Metadata, sessions[1].Metadata)

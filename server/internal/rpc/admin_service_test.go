@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
@@ -18,9 +18,9 @@ import (
 func TestListDeadlocksKeepsNewest(t *testing.T) {
 	t.Parallel()
 	const deadlocks = 1000
-	s, _ := newTableServices(2*deadlocks+2, func(i int) locktable.Command {
+	s, _ := newTableServices(2*deadlocks+2, func(i int) lockcmd.Command {
 		name := []string{"a", "b", "b", "a"}[min(i, 2+i%2)] + filler(500)
-		c := acquireCommand(name, i%2, locktable.X, "").(*locktable.Acquire)
+		c := acquireCommand(name, i%2, lockcmd.X, "").(*lockcmd.Acquire)
 		c.Request = uint64(i + 1)
 		return c
 	})
@@ -36,15 +36,15 @@ func TestListDeadlocksKeepsNewest(t *testing.T) {
 // newSuspectedDeadlocks returns services whose table has had two cycles for 10 s. Sessions 1 to 3 hold
 // billing, hr and legal, and each wants the next. Session 4 waits for its own grant of sales.
 func newSuspectedDeadlocks() (*Services, *tableNode) {
-	s, node := newTableServices(3, func(i int) locktable.Command { return openSessionCommand(fmt.Sprint("client ", i+2)) })
-	var commands []locktable.Command
+	s, node := newTableServices(3, func(i int) lockcmd.Command { return openSessionCommand(fmt.Sprint("client ", i+2)) })
+	var commands []lockcmd.Command
 	for i, name := range []string{"billing", "hr", "legal", "sales", "hr", "legal", "billing", "sales"} {
-		c := acquireCommand(name, i, locktable.X, "").(*locktable.Acquire)
-		c.Session = locktable.SessionID(i%4 + 1)
+		c := acquireCommand(name, i, lockcmd.X, "").(*lockcmd.Acquire)
+		c.Session = lockcmd.SessionID(i%4 + 1)
 		commands = append(commands, c)
 	}
-	node.table.Apply(locktable.Batch{Index: node.table.Index() + 1, Version: 1, Commands: commands})
-	node.table.Apply(locktable.Batch{Index: node.table.Index() + 1, Version: 1, Stamp: 10_000})
+	node.table.Apply(lockcmd.Batch{Index: node.table.Index() + 1, Version: 1, Commands: commands})
+	node.table.Apply(lockcmd.Batch{Index: node.table.Index() + 1, Version: 1, Stamp: 10_000})
 	return s, node
 }
 
@@ -63,13 +63,13 @@ func TestListDeadlocksLimitsSuspected(t *testing.T) {
 // HF-15.7, HF-15.8: a tenant sees only the suspected deadlocks with a visible lock, and only the sessions on it.
 func TestSuspectedDeadlocksAreRedacted(t *testing.T) {
 	t.Parallel()
-	rules := []policy.Rule{{Actions: []string{"read"}, Namespace: locktable.DefaultNamespace, Prefix: "billing"}}
+	rules := []policy.Rule{{Actions: []string{"read"}, Namespace: lockcmd.DefaultNamespace, Prefix: "billing"}}
 	compiled, err := policy.Compile(policy.Document{Roles: []policy.Role{{Name: "reader", Subjects: []string{"token:a"}, Rules: rules}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, node := newSuspectedDeadlocks()
-	view := &tableView{node.table, redact.Filter{Access: compiled.For("token:a", nil), Namespace: locktable.DefaultNamespace}}
+	view := &tableView{node.table, redact.Filter{Access: compiled.For("token:a", nil), Namespace: lockcmd.DefaultNamespace}}
 	got, want := &v1.ListDeadlocksResponse{}, &v1.ListDeadlocksResponse{}
 	got.Suspected, got.SuspectedIncomplete = view.suspectedDeadlocks(1)
 	view.filter.Response(got)

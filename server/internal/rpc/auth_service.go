@@ -9,7 +9,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
@@ -180,7 +180,7 @@ func (s authService) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest
 }
 
 // readAdmissionState is a linearizable read of the policy and the API tokens.
-func (s authService) readAdmissionState(ctx context.Context, need guard.Requirement) (state *locktable.AdmissionState, err error) {
+func (s authService) readAdmissionState(ctx context.Context, need guard.Requirement) (state *lockcmd.AdmissionState, err error) {
 	err = s.readTable(ctx, false, need, nil, func(t *tableView) { state = t.AdmissionState() })
 	return state, err
 }

@@ -11,7 +11,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -41,7 +41,7 @@ func TestTokenSecretIsNotForwarded(t *testing.T) {
 // HF-15.11
 func TestOpenNodeEvaluatesButDoesNotEnforcePolicy(t *testing.T) {
 	node, ctx := newSecuredNode(), t.Context()
-	node.apply(&locktable.CreateToken{ID: "ffffffffffffffff", Name: "web", CreatedAt: -1})
+	node.apply(&lockcmd.CreateToken{ID: "ffffffffffffffff", Name: "web", CreatedAt: -1})
 	service := authService{newTestServices(node)}
 	if got, err := service.WhoAmI(ctx, &v1.WhoAmIRequest{}); got.GetMethod() != "none" || got.GetPrincipal() != "" {
 		t.Errorf("WhoAmI: got %v, %v", got, err)
@@ -75,11 +75,11 @@ func TestPolicyMayKeepButNotAddSlips(t *testing.T) {
 	if err := check(false); apierror.Detail(refused).GetField() != "policy.audit[0].prefix" || !proto.Equal(apierror.Detail(err), apierror.Detail(refused)) {
 		t.Errorf("a new slip: got %v from SetPolicy and %v from CheckPolicy", refused, err)
 	}
-	node.apply(&locktable.SetPolicy{Policy: slip})
+	node.apply(&lockcmd.SetPolicy{Policy: slip})
 	if err := check(false); err != nil {
 		t.Errorf("a stored slip: %v", err)
 	}
-	node.apply(&locktable.SetPolicy{})
+	node.apply(&lockcmd.SetPolicy{})
 	if again, rollback := check(false), check(true); again == nil || rollback != nil {
 		t.Errorf("a removed slip: got %v, and %v for a rollback", again, rollback)
 	}

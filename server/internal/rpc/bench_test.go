@@ -18,7 +18,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
@@ -27,7 +27,7 @@ import (
 // instantLeader is a leader that grants every command immediately, without a log.
 type instantLeader struct {
 	rpctest.Node
-	results []locktable.Result
+	results []lockcmd.Result
 }
 
 func (*instantLeader) IsLeader() bool { return true }
@@ -36,15 +36,15 @@ func (p *instantLeader) Submit(_ context.Context, b proposer.Batch) (proposer.Re
 	return proposer.Response{Results: p.results[:len(b.Commands)], Index: 7, Time: 1000}, nil
 }
 
-func newInstantLeader(session locktable.SessionID) *instantLeader {
-	p := &instantLeader{results: make([]locktable.Result, 1024)}
+func newInstantLeader(session lockcmd.SessionID) *instantLeader {
+	p := &instantLeader{results: make([]lockcmd.Result, 1024)}
 	for i := range p.results {
-		p.results[i] = locktable.Result{
-			At: locktable.Index{Entry: 7, Offset: uint32(i)}, Outcome: locktable.Granted,
+		p.results[i] = lockcmd.Result{
+			At: lockcmd.Index{Entry: 7, Offset: uint32(i)}, Outcome: lockcmd.Granted,
 			Session: session, SessionDeadline: 31_000,
-			Grant: locktable.GrantInfo{
-				ID: 42, Token: 42, Depth: 1, Deadlines: locktable.Deadlines{Session: 31_000},
-				Claims: []locktable.Claim{{Name: "orders/42", Mode: locktable.X}},
+			Grant: lockcmd.GrantInfo{
+				ID: 42, Token: 42, Depth: 1, Deadlines: lockcmd.Deadlines{Session: 31_000},
+				Claims: []lockcmd.Claim{{Name: "orders/42", Mode: lockcmd.X}},
 			},
 		}
 	}
@@ -151,7 +151,7 @@ func BenchmarkPages(b *testing.B) {
 		}
 	})
 	b.Run("sessions", func(b *testing.B) {
-		s, _ := newTableServices(100_000, func(int) locktable.Command { return openSessionCommand("") })
+		s, _ := newTableServices(100_000, func(int) lockcmd.Command { return openSessionCommand("") })
 		for b.Loop() {
 			page, err := sessionService{s}.ListSessions(b.Context(), &v1.ListSessionsRequest{PageSize: 1000, Stale: true})
 			if len(page.GetSessions()) != 1000 {

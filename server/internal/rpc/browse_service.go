@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -39,7 +40,7 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 		}
 		for _, name := range names {
 			info := &v1.NamespaceInfo{Name: name, Restricted: !t.filter.Access.Allows(policy.Read, name, "")}
-			if usage := t.Usage(locktable.NamespaceScope, name); !info.GetRestricted() {
+			if usage := t.Usage(lockcmd.NamespaceScope, name); !info.GetRestricted() {
 				info.Locks, info.Sessions, info.Waiters = uint64(t.LockCount(name)), uint64(usage.Sessions), uint64(usage.Waiters)
 			}
 			resp.Namespaces = append(resp.Namespaces, info)
@@ -54,7 +55,7 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 // visibleNamespaces returns sorted names, starting at from. Only the first limit are sure to have no gaps.
 // recorded has the namespaces of which this node has records outside the table.
 func (t *tableView) visibleNamespaces(from string, limit int, recorded []string) []string {
-	access, names := t.filter.Access, []string{locktable.DefaultNamespace}
+	access, names := t.filter.Access, []string{lockcmd.DefaultNamespace}
 	if access.Allows(policy.Read, policy.Wildcard, "") {
 		names = slices.Concat(names, t.NamespacesWithRecords(), recorded)
 	}
@@ -67,7 +68,7 @@ func (t *tableView) visibleNamespaces(from string, limit int, recorded []string)
 		return name == "" || name == policy.Wildcard || name < from || !access.AllowsAny(policy.Read, name, "")
 	})
 	if roots := access.Prefixes(policy.Read, policy.Wildcard); len(roots) > 0 {
-		names = append(names, t.Tenants(locktable.NamespaceScope, from, limit, func(name string) bool {
+		names = append(names, t.Tenants(lockcmd.NamespaceScope, from, limit, func(name string) bool {
 			return slices.ContainsFunc(roots, func(root string) bool { return root == "" || t.InUse(name, root) })
 		})...)
 	}
@@ -155,7 +156,7 @@ func (s browseService) ListWaits(ctx context.Context, req *v1.ListWaitsRequest) 
 	resp := &v1.ListWaitsResponse{}
 	var list locktable.WaitList
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, req.GetPrefix()), resp, func(t *tableView) {
-		match := func(c locktable.Claim) bool {
+		match := func(c lockcmd.Claim) bool {
 			return lockname.InSubtree(c.Name, req.GetPrefix()) && t.filter.Visible(c.Name)
 		}
 		if req.GetSample() {
@@ -184,17 +185,17 @@ func (s browseService) ListQuotaUsage(ctx context.Context, req *v1.ListQuotaUsag
 	resp := &v1.ListQuotaUsageResponse{}
 	var all []*v1.QuotaUsage
 	err := s.readTable(ctx, false, guard.Requirement{Action: policy.Audit}, resp, func(t *tableView) {
-		list := func(scope locktable.QuotaScope, from string) {
+		list := func(scope lockcmd.QuotaScope, from string) {
 			for _, name := range t.Tenants(scope, from, size+1, func(string) bool { return true }) {
 				all = append(all, protoconv.QuotaUsage(t.Table, scope, name))
 			}
 		}
 		from, isPrincipal := strings.CutPrefix(position, principalPosition)
 		if !isPrincipal {
-			list(locktable.NamespaceScope, from)
+			list(lockcmd.NamespaceScope, from)
 			from = ""
 		}
-		list(locktable.PrincipalScope, from)
+		list(lockcmd.PrincipalScope, from)
 		resp.Stamp = protoconv.TableStamp(t.Table)
 	})
 	resp.Usage = protoconv.TruncatePage(all[:min(len(all), size)])

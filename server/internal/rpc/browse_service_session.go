@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -23,7 +24,7 @@ func (s browseService) GetSession(ctx context.Context, req *v1.GetSessionRequest
 	if err := cmp.Or(protoconv.CheckTarget(req.GetSessionId(), 0, req.GetNamespace()), sizeErr); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	id, resp := locktable.SessionID(req.GetSessionId()), &v1.GetSessionResponse{}
+	id, resp := lockcmd.SessionID(req.GetSessionId()), &v1.GetSessionResponse{}
 	err := s.readTable(ctx, req.GetStale(), guard.Requirement{}, resp, func(t *tableView) {
 		if _, visible := t.selectSession(ctx, id, req.GetNamespace()); visible {
 			protoconv.SetSessionDetails(resp, new(t.SessionDetails(id, size)), t.Time())
@@ -39,7 +40,7 @@ func (s browseService) GetSession(ctx context.Context, req *v1.GetSessionRequest
 
 // selectSession sets the filter to a session's namespace, which must equal namespace unless that is empty.
 // A session is visible to the callers for which ListSessions would list it (HF-15.7).
-func (t *tableView) selectSession(ctx context.Context, id locktable.SessionID, namespace string) (exists, visible bool) {
+func (t *tableView) selectSession(ctx context.Context, id lockcmd.SessionID, namespace string) (exists, visible bool) {
 	principal, actual, known := t.SessionOwner(id)
 	if !known || namespace != "" && namespace != actual {
 		return false, false
@@ -49,7 +50,7 @@ func (t *tableView) selectSession(ctx context.Context, id locktable.SessionID, n
 }
 
 // targetNotFound does not distinguish a hidden session or grant from a missing one.
-func targetNotFound(session locktable.SessionID, grant locktable.GrantID) error {
+func targetNotFound(session lockcmd.SessionID, grant lockcmd.GrantID) error {
 	err := apierror.New(apierror.SessionNotFound, session)
 	if grant != 0 {
 		err = apierror.New(apierror.NotHolder, grant, fmt.Sprintf("session %d", session))
@@ -62,20 +63,20 @@ func (s browseService) PreviewRevoke(ctx context.Context, req *v1.PreviewRevokeR
 	if err := protoconv.CheckTarget(req.GetSessionId(), req.GetGrantId(), req.GetNamespace()); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	session, grant := locktable.SessionID(req.GetSessionId()), locktable.GrantID(req.GetGrantId())
+	session, grant := lockcmd.SessionID(req.GetSessionId()), lockcmd.GrantID(req.GetGrantId())
 	resp := &v1.PreviewRevokeResponse{}
 	var preview *locktable.RevokePreview
 	var filter redact.Filter
 	err := s.readTable(ctx, req.GetStale(), guard.Requirement{}, resp, func(t *tableView) {
 		exists, visible := t.selectSession(ctx, session, req.GetNamespace())
-		claims := []locktable.Claim{{}} // the whole namespace
+		claims := []lockcmd.Claim{{}} // the whole namespace
 		if grant != 0 {
 			claims = t.ClaimsOf(session, grant)
 			visible = exists && anyVisible(t.filter, claims)
 		}
 		if visible {
 			preview, filter, resp.Stamp = t.PreviewRevoke(session, grant, maxPreviewEntries), t.filter, protoconv.TableStamp(t.Table)
-			resp.Allowed = !slices.ContainsFunc(claims, func(c locktable.Claim) bool {
+			resp.Allowed = !slices.ContainsFunc(claims, func(c lockcmd.Claim) bool {
 				return !filter.Access.Allows(policy.Revoke, filter.Namespace, c.Name)
 			})
 		}
@@ -100,7 +101,7 @@ func setPrediction(resp *v1.PreviewRevokeResponse, preview *locktable.RevokePrev
 			continue
 		}
 		list := &resp.Aborted
-		if outcomes[i].Outcome == locktable.Granted {
+		if outcomes[i].Outcome == lockcmd.Granted {
 			list = &resp.Next
 			resp.NextTotal++
 		}
@@ -114,6 +115,6 @@ func setPrediction(resp *v1.PreviewRevokeResponse, preview *locktable.RevokePrev
 	return nil
 }
 
-func anyVisible(filter redact.Filter, claims []locktable.Claim) bool {
-	return slices.ContainsFunc(claims, func(c locktable.Claim) bool { return filter.Visible(c.Name) })
+func anyVisible(filter redact.Filter, claims []lockcmd.Claim) bool {
+	return slices.ContainsFunc(claims, func(c lockcmd.Claim) bool { return filter.Visible(c.Name) })
 }

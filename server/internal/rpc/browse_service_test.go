@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
@@ -21,8 +21,8 @@ func mustRead[R any](resp R, err error) R {
 
 // HF-9.6: these pages end at the size limit, in the middle of a step.
 func TestListChildrenPages(t *testing.T) {
-	s, _ := newTableServices(700, func(i int) locktable.Command {
-		return acquireCommand(fmt.Sprintf("a/%03d/x", i), i, locktable.X, filler(4096))
+	s, _ := newTableServices(700, func(i int) lockcmd.Command {
+		return acquireCommand(fmt.Sprintf("a/%03d/x", i), i, lockcmd.X, filler(4096))
 	})
 	seen, pages := 0, 0
 	for req := (&v1.ListChildrenRequest{Parent: "a", PageSize: 1000, Stale: true}); pages == 0 || req.GetPageToken() != ""; pages++ {
@@ -42,8 +42,8 @@ func TestListChildrenPages(t *testing.T) {
 
 // HF-9.7, HF-9.8: later requests have a higher priority, so the queue is in reverse order of age.
 func TestWaitsAreListedByAge(t *testing.T) {
-	services, node := newTableServices(10, func(i int) locktable.Command {
-		c := acquireCommand("a/b", i, locktable.X, fmt.Sprint("job ", i)).(*locktable.Acquire)
+	services, node := newTableServices(10, func(i int) lockcmd.Command {
+		c := acquireCommand("a/b", i, lockcmd.X, fmt.Sprint("job ", i)).(*lockcmd.Acquire)
 		c.Priority = int32(i)
 		return c
 	})
@@ -60,7 +60,7 @@ func TestWaitsAreListedByAge(t *testing.T) {
 			t.Errorf("got %q of %d waits and %d grants, want %q of 9 and 1", got, listed.GetWaitsTotal(), len(session.GetGrants()), want)
 		}
 	}
-	node.table.Apply(locktable.Batch{Index: 2, Commands: []locktable.Command{&locktable.RevokeSession{Session: 1, Reason: "stuck"}}})
+	node.table.Apply(lockcmd.Batch{Index: 2, Commands: []lockcmd.Command{&lockcmd.RevokeSession{Session: 1, Reason: "stuck"}}})
 	if got := mustRead(s.GetSession(t.Context(), req)); got.GetEnded() != v1.EndReason_END_REASON_REVOKED || got.GetDetail() != "stuck" {
 		t.Errorf("got %v, want a revoked session", got)
 	}
@@ -72,14 +72,14 @@ func TestWaitsAreListedByAge(t *testing.T) {
 
 // HF-9.7: 600 requests wait for the holder of a, half of them below it, and then one for that of b.
 func TestLongQueueHidesNoOtherWait(t *testing.T) {
-	services, _ := newTableServices(603, func(i int) locktable.Command {
+	services, _ := newTableServices(603, func(i int) lockcmd.Command {
 		name := "a"
 		if i > 600 {
 			name = "b"
 		} else if i%2 == 1 {
 			name = fmt.Sprint("a/", i)
 		}
-		return acquireCommand(name, i, locktable.X, fmt.Sprint(i))
+		return acquireCommand(name, i, lockcmd.X, fmt.Sprint(i))
 	})
 	s := browseService{services}
 	var got string
@@ -108,8 +108,8 @@ func TestLongQueueHidesNoOtherWait(t *testing.T) {
 
 // HF-9.1, HF-9.6
 func TestSearchesIgnoreCaseInEveryScript(t *testing.T) {
-	s, _ := newTableServices(1, func(int) locktable.Command {
-		return acquireCommand("Émile-ΟΔΟΣ", 0, locktable.X, "Émile-ΟΔΟΣ")
+	s, _ := newTableServices(1, func(int) lockcmd.Command {
+		return acquireCommand("Émile-ΟΔΟΣ", 0, lockcmd.X, "Émile-ΟΔΟΣ")
 	})
 	for query, want := range map[string]int{"émile": 1, "ÉMILE": 1, "e\u0301mile": 1, "οδος": 1, "οδοσ": 1, "emile": 0} {
 		locks := mustRead(browseService{s}.SearchLocks(t.Context(), &v1.SearchLocksRequest{Query: query, Stale: true})).GetLocks()
@@ -123,15 +123,15 @@ func TestSearchesIgnoreCaseInEveryScript(t *testing.T) {
 // HF-9.5
 func TestTenantListings(t *testing.T) {
 	n, long := newSecuredNode(), "cert:"+filler(2000)
-	n.apply(&locktable.SetPolicy{Policy: policy.Document{
+	n.apply(&lockcmd.SetPolicy{Policy: policy.Document{
 		Quotas: []policy.Quota{{Namespace: "*", MaxGrants: 7}},
 		Roles: []policy.Role{{Name: "r", Subjects: []string{long}, Rules: []policy.Rule{
 			{Actions: []string{"read"}, Namespace: "*", Prefix: "jobs"}, {Actions: []string{"read"}, Namespace: "unused"},
 			{Actions: []string{"lock"}, Namespace: "own"}, {Actions: []string{"audit"}},
 		}}},
-	}}, &locktable.OpenSession{Principal: long, Namespace: "own", TTL: 1000})
+	}}, &lockcmd.OpenSession{Principal: long, Namespace: "own", TTL: 1000})
 	for namespace, name := range map[string]string{"hidden": "other", "partial": "jobs/1"} {
-		n.apply(&locktable.Acquire{Namespace: namespace, TTL: 1000, Nonce: "n", Claims: []locktable.Claim{{Name: name, Mode: locktable.X}}})
+		n.apply(&lockcmd.Acquire{Namespace: namespace, TTL: 1000, Nonce: "n", Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}})
 	}
 	s, ctx := browseService{n.services}, auth.NewContext(t.Context(), &auth.Identity{Principal: long})
 	var namespaces, usage []string

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -121,10 +122,10 @@ func (*tableNode) Leader() (id, addr string) { return "", "" }
 
 // newTableServices returns services whose table has opened session 1 and then applied command(0) to
 // command(commands-1).
-func newTableServices(commands int, command func(i int) locktable.Command) (*Services, *tableNode) {
+func newTableServices(commands int, command func(i int) lockcmd.Command) (*Services, *tableNode) {
 	n := &tableNode{table: locktable.New(), onView: func() {}}
-	apply := func(c locktable.Command) {
-		n.table.Apply(locktable.Batch{Index: n.table.Index() + 1, Version: 1, Commands: []locktable.Command{c}})
+	apply := func(c lockcmd.Command) {
+		n.table.Apply(lockcmd.Batch{Index: n.table.Index() + 1, Version: 1, Commands: []lockcmd.Command{c}})
 	}
 	apply(openSessionCommand(""))
 	for i := range commands {
@@ -134,21 +135,21 @@ func newTableServices(commands int, command func(i int) locktable.Command) (*Ser
 	return newTestServices(n), n
 }
 
-func openSessionCommand(metadata string) locktable.Command {
-	return &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 60_000, Metadata: metadata}
+func openSessionCommand(metadata string) lockcmd.Command {
+	return &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 60_000, Metadata: metadata}
 }
 
-func acquireCommand(name string, owner int, mode locktable.Mode, metadata string) locktable.Command {
-	return &locktable.Acquire{
-		Caller: locktable.Caller{Session: 1, Request: uint64(owner + 1)}, Owner: fmt.Sprint(owner), WaitLimit: 60_000,
-		Claims:       []locktable.Claim{{Name: name, Mode: mode}},
-		GrantOptions: locktable.GrantOptions{Metadata: metadata},
+func acquireCommand(name string, owner int, mode lockcmd.Mode, metadata string) lockcmd.Command {
+	return &lockcmd.Acquire{
+		Caller: lockcmd.Caller{Session: 1, Request: uint64(owner + 1)}, Owner: fmt.Sprint(owner), WaitLimit: 60_000,
+		Claims:       []lockcmd.Claim{{Name: name, Mode: mode}},
+		GrantOptions: lockcmd.GrantOptions{Metadata: metadata},
 	}
 }
 
 // acquireScattered acquires a distinct name for each i, in no particular name order.
-func acquireScattered(i int) locktable.Command {
-	return acquireCommand(fmt.Sprint(i*7919%100_003), i, locktable.X, "")
+func acquireScattered(i int) lockcmd.Command {
+	return acquireCommand(fmt.Sprint(i*7919%100_003), i, lockcmd.X, "")
 }
 
 // apiMethods returns every method of holdfast.v1, keyed by "Service/Method".

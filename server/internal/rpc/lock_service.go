@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -137,7 +138,7 @@ func (s lockService) ExplainWait(
 		if req.GetName() != "" {
 			explanation = t.ExplainLock(namespace, req.GetName(), maxExplainSteps)
 		} else {
-			session := locktable.SessionID(req.GetSessionId())
+			session := lockcmd.SessionID(req.GetSessionId())
 			_, t.filter.Namespace, _ = t.SessionOwner(session)
 			explanation = t.ExplainRequest(session, req.GetRequestId(), maxExplainSteps)
 		}

@@ -15,7 +15,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -62,14 +62,14 @@ func TestListLocksSearchesIndexOnce(t *testing.T) {
 // HF-10.6: claims count toward the page size, which bounds the data copied while commands are
 // blocked.
 func TestListLocksBoundsCopiedClaims(t *testing.T) {
-	_, n := newTableServices(100, func(i int) locktable.Command {
-		acquire := acquireCommand("0", i, locktable.S, "").(*locktable.Acquire)
+	_, n := newTableServices(100, func(i int) lockcmd.Command {
+		acquire := acquireCommand("0", i, lockcmd.S, "").(*lockcmd.Acquire)
 		for name := 1; name < 64; name++ {
-			acquire.Claims = append(acquire.Claims, locktable.Claim{Name: fmt.Sprint(name), Mode: locktable.S})
+			acquire.Claims = append(acquire.Claims, lockcmd.Claim{Name: fmt.Sprint(name), Mode: lockcmd.S})
 		}
 		return acquire
 	})
-	if locks, more := n.table.Locks(locktable.DefaultNamespace, "", "", 1000); len(locks) != 1 || !more {
+	if locks, more := n.table.Locks(lockcmd.DefaultNamespace, "", "", 1000); len(locks) != 1 || !more {
 		t.Errorf("got %d locks with 6,400 claims each, want 1 and another page", len(locks))
 	}
 }
@@ -77,8 +77,8 @@ func TestListLocksBoundsCopiedClaims(t *testing.T) {
 // HF-9.1: grants of a revoked session that are still awaiting removal have no time left.
 func TestGetLockReportsEndingGrantAsExpired(t *testing.T) {
 	const grants = 1100 // more than one log entry can remove
-	s, n := newTableServices(grants, func(i int) locktable.Command { return acquireCommand(fmt.Sprint(i), i, locktable.X, "") })
-	n.table.Apply(locktable.Batch{Index: 2, Version: 1, Commands: []locktable.Command{&locktable.RevokeSession{Session: 1}}})
+	s, n := newTableServices(grants, func(i int) lockcmd.Command { return acquireCommand(fmt.Sprint(i), i, lockcmd.X, "") })
+	n.table.Apply(lockcmd.Batch{Index: 2, Version: 1, Commands: []lockcmd.Command{&lockcmd.RevokeSession{Session: 1}}})
 	got, err := lockService{s}.GetLock(t.Context(), &v1.GetLockRequest{Name: fmt.Sprint(grants - 1), Stale: true})
 	if holders := got.GetLock().GetHolders(); len(holders) != 1 || holders[0].GetGrant().GetExpiresIn().AsDuration() != 0 {
 		t.Errorf("got %v, %v; want one holder with no time left", got, err)
@@ -96,8 +96,8 @@ func TestListLocksTruncatesLargePages(t *testing.T) {
 		{"large metadata", 700, 1, largeMetadata},
 		{"many holders", 70, 100, ""},
 	} {
-		s, _ := newTableServices(c.locks*c.holders, func(i int) locktable.Command {
-			return acquireCommand(fmt.Sprint(i%c.locks), i, locktable.S, c.metadata)
+		s, _ := newTableServices(c.locks*c.holders, func(i int) lockcmd.Command {
+			return acquireCommand(fmt.Sprint(i%c.locks), i, lockcmd.S, c.metadata)
 		})
 		var names []string
 		for token, more := "", true; more; more = token != "" {
@@ -120,8 +120,8 @@ func TestListLocksTruncatesLargePages(t *testing.T) {
 func TestGetLockTruncatesHoldersAndWaiters(t *testing.T) {
 	t.Parallel()
 	const perMode = 600
-	s, _ := newTableServices(2*perMode, func(i int) locktable.Command {
-		return acquireCommand("a", i, []locktable.Mode{locktable.S, locktable.X}[i/perMode], largeMetadata)
+	s, _ := newTableServices(2*perMode, func(i int) lockcmd.Command {
+		return acquireCommand("a", i, []lockcmd.Mode{lockcmd.S, lockcmd.X}[i/perMode], largeMetadata)
 	})
 	got, err := lockService{s}.GetLock(t.Context(), &v1.GetLockRequest{Name: "a", Stale: true})
 	lock := got.GetLock()

@@ -20,6 +20,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
@@ -97,7 +98,7 @@ func TestOverloadRefusesOnlyReadsOfLocks(t *testing.T) {
 			need guard.Requirement
 			want v1.ErrorReason
 		}{
-			"lock":           {mayRead(locktable.DefaultNamespace, "a"), apierror.RateLimited},
+			"lock":           {mayRead(lockcmd.DefaultNamespace, "a"), apierror.RateLimited},
 			"probe":          {guard.Requirement{}, 0},
 			"cluster action": {guard.Requirement{Action: policy.Admin}, 0},
 		} {

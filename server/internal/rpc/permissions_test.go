@@ -14,6 +14,7 @@ import (
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -26,7 +27,7 @@ type securedNode struct {
 	*rpctest.Auth
 	services *Services
 	handler  http.Handler
-	lagging  []locktable.Command // committed, but not applied until the next read barrier
+	lagging  []lockcmd.Command // committed, but not applied until the next read barrier
 }
 
 func newSecuredNode() *securedNode {
@@ -47,7 +48,7 @@ func (n *securedNode) WaitApplied(context.Context, uint64) error {
 	return nil
 }
 
-func (n *securedNode) apply(commands ...locktable.Command) {
+func (n *securedNode) apply(commands ...lockcmd.Command) {
 	n.services.Watch.Applied(&journal.Entry{Commands: commands, Effects: n.Apply(commands...)})
 }
 
@@ -109,16 +110,16 @@ func TestMissingIdentityFailsClosed(t *testing.T) {
 
 // HF-15.9
 func TestLaggingNodeHonorsWithdrawal(t *testing.T) {
-	for want, withdrawal := range map[string]locktable.Command{
-		"permission_denied": &locktable.SetPolicy{},
-		"unauthenticated":   &locktable.RevokeToken{ID: rpctest.TokenID},
+	for want, withdrawal := range map[string]lockcmd.Command{
+		"permission_denied": &lockcmd.SetPolicy{},
+		"unauthenticated":   &lockcmd.RevokeToken{ID: rpctest.TokenID},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			check := func(path, contentType string, body []byte) {
 				n := newSecuredNode()
-				n.lagging = []locktable.Command{withdrawal}
+				n.lagging = []lockcmd.Command{withdrawal}
 				if got := n.post(ctx, rpctest.Principal, path, contentType, body).Body.String(); !strings.Contains(got, want) {
 					t.Errorf("%s: got %q, want %s", path, got, want)
 				}
@@ -161,9 +162,9 @@ func TestNoEventIsDeliveredAfterWithdrawal(t *testing.T) {
 			done <- n.post(ctx, rpctest.Principal, api.LockServiceWatchLocksProcedure, connectStreamType, request).Body.String()
 		}()
 		synctest.Wait()
-		n.apply(openSessionCommand(""), acquireCommand("billing/before", 1, locktable.X, ""))
+		n.apply(openSessionCommand(""), acquireCommand("billing/before", 1, lockcmd.X, ""))
 		synctest.Wait()
-		n.apply(&locktable.SetPolicy{}, acquireCommand("billing/after", 2, locktable.X, ""))
+		n.apply(&lockcmd.SetPolicy{}, acquireCommand("billing/after", 2, lockcmd.X, ""))
 		if got := <-done; !strings.Contains(got, "billing/before") || strings.Contains(got, "billing/after") || !strings.Contains(got, "permission_denied") {
 			t.Errorf("got %q, want only the first event and then a denial", got)
 		}

@@ -8,7 +8,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -27,7 +27,7 @@ func (i redirectInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc
 			return resp, err
 		}
 		if mayConcernDefaultNamespace(req.Any(), apierror.Detail(err).GetReason()) {
-			err = cmp.Or(i.checkServed(locktable.DefaultNamespace), err)
+			err = cmp.Or(i.checkServed(lockcmd.DefaultNamespace), err)
 		}
 		return resp, i.redirect(err)
 	}
@@ -68,7 +68,7 @@ func (i redirectInterceptor) redirect(err error) error {
 		return apierror.ToConnect(apierror.NotServedBecause(namespace, "this cluster is new or recovered, and has not been reconciled yet"))
 	}
 	placement := state.Placement(namespace)
-	if placement.State != locktable.Away {
+	if placement.State != lockcmd.Away {
 		return err
 	}
 	var home *v1.NamespaceHome

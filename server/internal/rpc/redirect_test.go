@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -58,20 +59,20 @@ func newMemberNode(t *testing.T, secure bool) *memberNode {
 	}
 	config.Directory = failingDirectory{}
 	go config.Guard.Run(t.Context())
-	n.apply(&locktable.EnableSharding{Name: "west"}, &locktable.Reconcile{})
+	n.apply(&lockcmd.EnableSharding{Name: "west"}, &lockcmd.Reconcile{})
 	n.url, n.client = startServer(t, NewHTTPServer(New(config).Handler()), 2)
 	n.locks = holdfastv1connect.NewLockServiceClient(n.client, n.url)
 	return n
 }
 
-func (n *memberNode) apply(commands ...locktable.Command) proposer.Response {
+func (n *memberNode) apply(commands ...lockcmd.Command) proposer.Response {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	effects := n.table.Apply(locktable.Batch{Index: n.table.Index() + 1, Version: 1, Commands: commands})
+	effects := n.table.Apply(lockcmd.Batch{Index: n.table.Index() + 1, Version: 1, Commands: commands})
 	n.hub.Applied(&journal.Entry{Commands: commands, Effects: effects})
 	close(n.changed)
 	n.changed = make(chan struct{})
-	return proposer.Response{Index: effects.Index, Results: append([]locktable.Result{}, effects.Results...)}
+	return proposer.Response{Index: effects.Index, Results: append([]lockcmd.Result{}, effects.Results...)}
 }
 
 func (n *memberNode) View(read func(*locktable.Table)) {
@@ -80,7 +81,7 @@ func (n *memberNode) View(read func(*locktable.Table)) {
 	read(n.table)
 }
 
-func (n *memberNode) state() (*locktable.AdmissionState, <-chan struct{}) {
+func (n *memberNode) state() (*lockcmd.AdmissionState, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.table.AdmissionState(), n.changed
@@ -107,8 +108,8 @@ func (failingDirectory) Handle(context.Context, string, proto.Message) (proto.Me
 	return nil, apierror.Wrap(apierror.NotServedBecause("pay", "the target is down"))
 }
 
-func placePay(generation uint64, state locktable.PlacementState) locktable.Command {
-	return &locktable.SetPlacement{Placement: locktable.Placement{Namespace: "pay", Generation: generation, State: state}}
+func placePay(generation uint64, state lockcmd.PlacementState) lockcmd.Command {
+	return &lockcmd.SetPlacement{Placement: lockcmd.Placement{Namespace: "pay", Generation: generation, State: state}}
 }
 
 // HF-30.10: the caller has no role in the namespace.
@@ -156,7 +157,7 @@ func TestUnknownGrantIsRedirectedToDefaultNamespace(t *testing.T) {
 			t.Errorf("%s: got %s, want a redirect", method, got)
 		}
 	}
-	n.apply(placePay(1, locktable.Serving))
+	n.apply(placePay(1, lockcmd.Serving))
 	_, err := n.locks.Release(t.Context(), &v1.ReleaseRequest{Namespace: "pay", SessionId: 7, GrantId: 1})
 	if got := errorDetail(t, err); got.GetReason() != apierror.SessionNotFound {
 		t.Errorf("in a served namespace: got %v, want SESSION_NOT_FOUND", got)
@@ -186,9 +187,9 @@ func TestNamespaceWithoutKnownHomeIsUnavailable(t *testing.T) {
 	}
 	want("unlisted", "no cluster is known")
 	want("arriving", "no cluster is known")
-	n.apply(placePay(1, locktable.Sealed))
+	n.apply(placePay(1, lockcmd.Sealed))
 	want("pay", "moving")
-	n.apply(placePay(2, locktable.Serving), &locktable.Recover{Epoch: 1})
+	n.apply(placePay(2, lockcmd.Serving), &lockcmd.Recover{Epoch: 1})
 	want("pay", "reconciled")
 }
 
@@ -218,22 +219,22 @@ func TestWatchEndsWhenNamespaceLeaves(t *testing.T) {
 		}
 		return apierror.Detail(s.Err())
 	}
-	n.apply(placePay(1, locktable.Serving))
+	n.apply(placePay(1, lockcmd.Serving))
 	first := open("")
 	cursor := cursorOf(first)
-	n.apply(placePay(1, locktable.Draining), placePay(2, locktable.Serving))
+	n.apply(placePay(1, lockcmd.Draining), placePay(2, lockcmd.Serving))
 	cursorOf(open(cursor)) // An aborted drain loses no event.
-	n.apply(placePay(2, locktable.Sealed))
+	n.apply(placePay(2, lockcmd.Sealed))
 	wantEnd(first, apierror.NamespaceUnavailable)
-	n.apply(placePay(3, locktable.Away))
+	n.apply(placePay(3, lockcmd.Away))
 	if got := wantEnd(open(cursor), apierror.WrongCluster).GetHome(); !proto.Equal(got, eastHome) {
 		t.Errorf("got the home %v, want %v", got, eastHome)
 	}
-	n.apply(placePay(5, locktable.Serving))
+	n.apply(placePay(5, lockcmd.Serving))
 	wantEnd(open(cursor), apierror.Compacted)
 
 	second := open("")
 	cursorOf(second)
-	n.apply(placePay(6, locktable.Away), placePay(7, locktable.Serving)) // as on a follower that catches up
+	n.apply(placePay(6, lockcmd.Away), placePay(7, lockcmd.Serving)) // as on a follower that catches up
 	wantEnd(second, apierror.NamespaceUnavailable)
 }

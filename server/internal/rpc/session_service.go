@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -108,7 +109,7 @@ func (s sessionService) Events(
 	if err := cmp.Or(protoconv.CheckSessionID(req.GetSessionId()), protoconv.CheckCursor(req.GetCursor())); err != nil {
 		return apierror.ToConnect(err)
 	}
-	id := locktable.SessionID(req.GetSessionId())
+	id := lockcmd.SessionID(req.GetSessionId())
 	principal := guard.Caller(ctx).Principal
 	release, rejection := s.limits.OpenEvents(principal, id)
 	if rejection != nil {
@@ -128,7 +129,7 @@ func (s sessionService) Events(
 // sessionEventSender is the eventSender of an Events stream.
 type sessionEventSender struct {
 	*Services
-	id     locktable.SessionID
+	id     lockcmd.SessionID
 	sub    *watch.Subscription
 	stream *connect.ServerStream[v1.EventsResponse]
 }
@@ -172,8 +173,8 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 // (HF-28.11). The subscription is already open, so it delivers any later ones.
 func (s sessionEventSender) repeatReleaseRequests(ctx context.Context) error {
 	w := streamWriterFrom(ctx)
-	for after := locktable.GrantID(0); ; {
-		var page []locktable.GrantInfo
+	for after := lockcmd.GrantID(0); ; {
+		var page []lockcmd.GrantInfo
 		var stamp *v1.Stamp
 		s.Node.View(func(t *locktable.Table) { page, stamp = t.ReleaseRequests(s.id, after), protoconv.TableStamp(t) })
 		if len(page) == 0 {
@@ -188,7 +189,7 @@ func (s sessionEventSender) repeatReleaseRequests(ctx context.Context) error {
 	}
 }
 
-func (s sessionEventSender) encodeReleaseRequests(ctx context.Context, page []locktable.GrantInfo, stamp *v1.Stamp, isBurst bool) error {
+func (s sessionEventSender) encodeReleaseRequests(ctx context.Context, page []lockcmd.GrantInfo, stamp *v1.Stamp, isBurst bool) error {
 	if isBurst {
 		if _, err := s.burstLimiter.AcquireOrTick(ctx, s.streams.current(), nil); err != nil {
 			return err
@@ -216,7 +217,7 @@ func (s sessionEventSender) sendEvent(item *watch.Item, filter redact.Filter) er
 	if err := s.stream.Send(event); err != nil {
 		return err
 	}
-	if item.Event.Kind == locktable.EventSessionEnded {
+	if item.Event.Kind == lockcmd.EventSessionEnded {
 		return errEndOfStream
 	}
 	return nil

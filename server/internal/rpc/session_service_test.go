@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -21,7 +22,7 @@ import (
 func TestListSessionsPaging(t *testing.T) {
 	t.Parallel()
 	const sessions = 700
-	s, _ := newTableServices(sessions-1, func(int) locktable.Command { return openSessionCommand(largeMetadata) })
+	s, _ := newTableServices(sessions-1, func(int) lockcmd.Command { return openSessionCommand(largeMetadata) })
 	for _, size := range []uint32{1, 7, 233, 1000} {
 		next := uint64(1)
 		for token, more := "", true; more; more = token != "" {
@@ -54,8 +55,8 @@ func (n *followerWithTable) View(read func(*locktable.Table)) { read(n.table) }
 func TestEventsStreamReportsWhyItEnded(t *testing.T) {
 	t.Parallel()
 	revoke := func(s *Services) {
-		s.Watch.Applied(&journal.Entry{Effects: locktable.Effects{Index: 2, Events: []locktable.Event{
-			{Kind: locktable.EventSessionEnded, Session: 1, Ended: locktable.RevokedByOperator, Detail: "by the operator"},
+		s.Watch.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 2, Events: []lockcmd.Event{
+			{Kind: lockcmd.EventSessionEnded, Session: 1, Ended: lockcmd.RevokedByOperator, Detail: "by the operator"},
 		}}})
 	}
 	for _, c := range []struct {

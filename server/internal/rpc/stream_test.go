@@ -18,7 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -93,9 +93,9 @@ func TestStreamBatchingDeadlinesAndHeartbeats(t *testing.T) {
 		index := uint64(0)
 		batch := func(events int) {
 			index++
-			a := &journal.Entry{Effects: locktable.Effects{Index: index}}
+			a := &journal.Entry{Effects: lockcmd.Effects{Index: index}}
 			for range events {
-				a.Effects.Events = append(a.Effects.Events, locktable.Event{Kind: locktable.EventOutcome, Session: 7})
+				a.Effects.Events = append(a.Effects.Events, lockcmd.Event{Kind: lockcmd.EventOutcome, Session: 7})
 			}
 			hub.Applied(a)
 			synctest.Wait()
@@ -191,8 +191,8 @@ func TestWatchEncodingIsLimited(t *testing.T) {
 		}
 		synctest.Wait()
 		exhaust(t, s.watchLimiter)
-		s.Watch.Applied(&journal.Entry{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{
-			{Kind: locktable.EventGranted, Namespace: "default", Claims: []locktable.Claim{{Name: "busy"}}},
+		s.Watch.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 1, Events: []lockcmd.Event{
+			{Kind: lockcmd.EventGranted, Namespace: "default", Claims: []lockcmd.Claim{{Name: "busy"}}},
 		}}})
 		initialWrites := otherWrites.Load()
 		<-time.After(heartbeatInterval + time.Second)
@@ -212,11 +212,11 @@ func TestSessionBurstsAreLimited(t *testing.T) {
 	const count = 1000
 	for name, repeated := range map[string]int{"events": 0, "repeated release requests": count} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := newTableServices(repeated+1, func(i int) locktable.Command {
+			s, _ := newTableServices(repeated+1, func(i int) lockcmd.Command {
 				if i == repeated {
-					return acquireCommand("busy", i, locktable.X, "")
+					return acquireCommand("busy", i, lockcmd.X, "")
 				}
-				c := acquireCommand("busy", i, locktable.S, "").(*locktable.Acquire)
+				c := acquireCommand("busy", i, lockcmd.S, "").(*lockcmd.Acquire)
 				c.NotifyContention = true
 				return c
 			})
@@ -227,9 +227,9 @@ func TestSessionBurstsAreLimited(t *testing.T) {
 			w := httptest.NewRecorder()
 			go s.Handler().ServeHTTP(w, r)
 			synctest.Wait()
-			event := locktable.Event{Kind: locktable.EventOutcome, Session: 1, Outcome: locktable.Granted}
-			event.Grant = locktable.GrantInfo{ID: 1, Claims: []locktable.Claim{{Name: "busy", Mode: locktable.S}}}
-			s.Watch.Applied(&journal.Entry{Effects: locktable.Effects{Index: 2, Events: slices.Repeat([]locktable.Event{event}, count-repeated)}})
+			event := lockcmd.Event{Kind: lockcmd.EventOutcome, Session: 1, Outcome: lockcmd.Granted}
+			event.Grant = lockcmd.GrantInfo{ID: 1, Claims: []lockcmd.Claim{{Name: "busy", Mode: lockcmd.S}}}
+			s.Watch.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 2, Events: slices.Repeat([]lockcmd.Event{event}, count-repeated)}})
 			sent := func() int {
 				synctest.Wait()
 				return bytes.Count(w.Body.Bytes(), []byte("busy"))
@@ -267,7 +267,7 @@ func TestPanicResetsStreamWriter(t *testing.T) {
 	s, _ := newTableServices(0, acquireScattered)
 	hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &recordingWriter{}}
 	sub, _ := hub.Session(7, "")
-	hub.Applied(&journal.Entry{Effects: locktable.Effects{Index: 1, Events: []locktable.Event{{Kind: locktable.EventOutcome, Session: 7}}}})
+	hub.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 1, Events: []lockcmd.Event{{Kind: lockcmd.EventOutcome, Session: 7}}}})
 	defer func() {
 		if cause := recover(); cause != "injected" || w.batch != nil {
 			t.Errorf("recovered %v; still buffering = %v, want false", cause, w.batch != nil)
@@ -295,7 +295,7 @@ func TestHeartbeatsArePaced(t *testing.T) {
 			heartbeat: func() error { heartbeats.Add(1); due <- struct{}{}; return nil },
 		}
 		for i := range streams {
-			sub, err := hub.Session(locktable.SessionID(i+1), "")
+			sub, err := hub.Session(lockcmd.SessionID(i+1), "")
 			if err != nil {
 				t.Fatal(err)
 			}

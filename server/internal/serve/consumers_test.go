@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
@@ -41,18 +41,18 @@ func TestCommitIsAnnouncedOnlyForRemoteOutcomes(t *testing.T) {
 	defer listener.Close()
 	for i, c := range []struct {
 		what              string
-		event             locktable.Event
+		event             lockcmd.Event
 		proposedElsewhere bool
 		want              bool
 	}{
-		{"outcome for a remote session", locktable.Event{Kind: locktable.EventOutcome, Session: remote}, false, true},
-		{"outcome for a local session", locktable.Event{Kind: locktable.EventOutcome, Session: local}, false, false},
-		{"entry proposed by another node", locktable.Event{Kind: locktable.EventOutcome, Session: remote}, true, false},
-		{"session ended", locktable.Event{Kind: locktable.EventSessionEnded, Session: remote}, false, false},
+		{"outcome for a remote session", lockcmd.Event{Kind: lockcmd.EventOutcome, Session: remote}, false, true},
+		{"outcome for a local session", lockcmd.Event{Kind: lockcmd.EventOutcome, Session: local}, false, false},
+		{"entry proposed by another node", lockcmd.Event{Kind: lockcmd.EventOutcome, Session: remote}, true, false},
+		{"session ended", lockcmd.Event{Kind: lockcmd.EventSessionEnded, Session: remote}, false, false},
 	} {
 		announced = false
 		consumers.Applied(&journal.Entry{
-			ProposedLocally: !c.proposedElsewhere, Effects: locktable.Effects{Index: uint64(i + 1), Events: []locktable.Event{c.event}},
+			ProposedLocally: !c.proposedElsewhere, Effects: lockcmd.Effects{Index: uint64(i + 1), Events: []lockcmd.Event{c.event}},
 		})
 		if announced != c.want {
 			t.Errorf("%s: announced = %v", c.what, announced)
@@ -65,14 +65,14 @@ func TestAdmissionStateIsPublishedAfterChangesAndRestores(t *testing.T) {
 	s := newUnopenedServer(func() {})
 	consumers := s.consumers()
 	for i, c := range []struct {
-		state    *locktable.AdmissionState
+		state    *lockcmd.AdmissionState
 		restored bool
-	}{{locktable.NewAdmissionState(), false}, {nil, false}, {locktable.NewAdmissionState(), true}} {
+	}{{lockcmd.NewAdmissionState(), false}, {nil, false}, {lockcmd.NewAdmissionState(), true}} {
 		before, replaced := s.authState.Watch()
 		if index := uint64(i + 1); c.restored {
 			consumers.Restored(journal.Snapshot{Index: index, Admission: c.state})
 		} else {
-			consumers.Applied(&journal.Entry{Effects: locktable.Effects{Index: index, Admission: c.state}})
+			consumers.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: index, Admission: c.state}})
 		}
 		select {
 		case <-replaced:

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
@@ -83,7 +83,7 @@ var mishaps = []mishap{
 		}
 	}, want: []string{"critical quorum: the cluster has 1 of 3 expected voters", "warning recovery: the cluster was recovered"}},
 	{name: "a term began while the clocks were fast", cause: func(w *ward) {
-		begin := &locktable.BeginTerm{TokenFloor: uint64(time.Now().Add(time.Hour).UnixMicro())}
+		begin := &lockcmd.BeginTerm{TokenFloor: uint64(time.Now().Add(time.Hour).UnixMicro())}
 		for _, n := range w.nodes {
 			if n.server.proposer.IsLeader() {
 				w.must(n.server.submit(w.t.Context(), begin))
@@ -210,7 +210,7 @@ var mishaps = []mishap{
 	}},
 	{name: "a stored policy has a slip", size: 1, cause: func(w *ward) {
 		stored := policy.Document{Audit: []policy.AuditRule{{Namespace: "default", Prefix: "tenants/*/payments"}}}
-		w.must(w.nodes[0].server.submit(w.t.Context(), &locktable.SetPolicy{Policy: stored}))
+		w.must(w.nodes[0].server.submit(w.t.Context(), &lockcmd.SetPolicy{Policy: stored}))
 	}, want: []string{`warning policy: audit[0].prefix: "tenants/*/payments" contains *`}},
 	{name: "a token is not replaced", size: 1, cause: func(w *ward) { w.createToken("billing", "86400s") },
 		want: []string{"warning tokens: API token ... of token:billing expires at 2027-01-02"}},

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/capacity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -25,7 +26,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	config.Dir, config.Bootstrap, config.Join = t.TempDir(), false, []string{old.PeerAddr()}
 	next := startNode(t, config)
 	waitFor(t, "two voters", func() bool { return old.IsLeader() && next.members.CountVoters() == 2 })
-	if err := old.submit(t.Context(), &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 600_000}); err != nil {
+	if err := old.submit(t.Context(), &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 600_000}); err != nil {
 		t.Fatal(err)
 	}
 	percent.Store(90)
@@ -34,8 +35,8 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*capacity.CheckInterval })
 
 	var sessions []locktable.SessionView
-	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(locktable.DefaultNamespace, 0, 1) })
-	if err := old.submit(t.Context(), &locktable.RevokeSession{Session: sessions[0].ID}); err != nil {
+	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(lockcmd.DefaultNamespace, 0, 1) })
+	if err := old.submit(t.Context(), &lockcmd.RevokeSession{Session: sessions[0].ID}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := old.members.Transfer(t.Context(), next.NodeID()); err != nil {
@@ -55,8 +56,8 @@ func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
 		MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
 	})
 	waitFor(t, "the node is the leader", s.IsLeader)
-	want := locktable.Limits{WaitersPerName: 3, GrantsPerSession: 4, SessionsPerPrincipal: 5}
-	if err := s.submit(t.Context(), &locktable.SetLimits{Limits: want}); err != nil {
+	want := lockcmd.Limits{WaitersPerName: 3, GrantsPerSession: 4, SessionsPerPrincipal: 5}
+	if err := s.submit(t.Context(), &lockcmd.SetLimits{Limits: want}); err != nil {
 		t.Fatal(err)
 	}
 	percent.Store(90)

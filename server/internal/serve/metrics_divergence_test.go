@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-10.5: a divergent node stops before it can be scraped, so the nodes that it asks must report it.
@@ -14,7 +14,7 @@ func TestStateHashRequestReportsDivergence(t *testing.T) {
 	t.Parallel()
 	s := launchSingle(t, func(*Config) {}).server.Load()
 	waitFor(t, "a checkpoint", func() bool {
-		return s.submit(t.Context(), &locktable.SetMemoryFull{}) == nil && len(s.node.StateHashes()) > 0
+		return s.submit(t.Context(), &lockcmd.SetMemoryFull{}) == nil && len(s.node.StateHashes()) > 0
 	})
 	own := s.node.StateHashes()[0]
 	for _, tc := range []struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -54,9 +55,9 @@ func (s leadership) Following() {
 }
 
 // submit proposes a command on the node's own behalf and waits until it is applied.
-func (s *Server) submit(ctx context.Context, command locktable.Command) error {
+func (s *Server) submit(ctx context.Context, command lockcmd.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
-	_, err := s.proposer.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
+	_, err := s.proposer.Submit(ctx, proposer.Batch{Commands: []lockcmd.Command{command}})
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1/directoryv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/directory"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
@@ -54,7 +55,7 @@ func (s *sharding) watchContinuity(ctx context.Context) {
 	}
 }
 
-func (s *sharding) AdmissionState() *locktable.AdmissionState { return s.server.guard.AdmissionState() }
+func (s *sharding) AdmissionState() *lockcmd.AdmissionState { return s.server.guard.AdmissionState() }
 
 func (s *sharding) Term() uint64 { return s.server.node.Term() }
 
@@ -79,7 +80,7 @@ func (s *sharding) Diverged(ctx context.Context, evidence string) {
 }
 
 func (s *sharding) startGrace(ctx context.Context, tokenFloor uint64) error {
-	command := &locktable.BeginTerm{TokenFloor: tokenFloor, GracePeriod: s.server.config.GracePeriod.Milliseconds(), StartGrace: locktable.GraceAfterRevert}
+	command := &lockcmd.BeginTerm{TokenFloor: tokenFloor, GracePeriod: s.server.config.GracePeriod.Milliseconds(), StartGrace: lockcmd.GraceAfterRevert}
 	var version uint32
 	s.View(func(t *locktable.Table) { version = t.SemanticsVersion() })
 	if version < command.MinVersion() {
@@ -93,12 +94,12 @@ func (s *sharding) View(read func(*locktable.Table)) { s.server.node.View(read) 
 
 func (s *sharding) IsLeader() bool { return s.server.IsLeader() }
 
-func (s *sharding) Submit(ctx context.Context, command locktable.Command) (locktable.Result, error) {
+func (s *sharding) Submit(ctx context.Context, command lockcmd.Command) (lockcmd.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
-	resp, err := s.server.proposer.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
+	resp, err := s.server.proposer.Submit(ctx, proposer.Batch{Commands: []lockcmd.Command{command}})
 	if err != nil {
-		return locktable.Result{}, err
+		return lockcmd.Result{}, err
 	}
 	return resp.Results[0], nil
 }

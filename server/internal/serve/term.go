@@ -8,7 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/term"
 )
@@ -25,20 +25,20 @@ func (s *Server) newTermOpener(membersReady <-chan struct{}) *term.Opener {
 	})
 }
 
-func (s *Server) firstCommands(first *locktable.Bootstrap) []locktable.Command {
+func (s *Server) firstCommands(first *lockcmd.Bootstrap) []lockcmd.Command {
 	return s.terms.Bootstrap(s.background, first)
 }
 
-func (s *Server) openTerm(version uint32) []locktable.Command {
+func (s *Server) openTerm(version uint32) []lockcmd.Command {
 	return s.terms.Open(s.background, version)
 }
 
 // graceCause returns the reason for which this node's next term must begin with a grace period.
-func (s *Server) graceCause() locktable.GraceCause {
+func (s *Server) graceCause() lockcmd.GraceCause {
 	if s.node.Rollback().NeedsGrace() {
-		return locktable.GraceAfterLostWrite
+		return lockcmd.GraceAfterLostWrite
 	}
-	return locktable.NoGrace
+	return lockcmd.NoGrace
 }
 
 // graceReporter logs the start and end of a grace period, and passes on the proof of a revert (HF-6.6).
@@ -48,7 +48,7 @@ type graceReporter struct {
 	log     *slog.Logger
 	started time.Time     // earlier entries are being replayed
 	reverts chan<- uint64 // receives the index of each proof that this node has proposed
-	last    locktable.GraceCause
+	last    lockcmd.GraceCause
 }
 
 func (r *graceReporter) Applied(e *journal.Entry) {
@@ -63,7 +63,7 @@ func (r *graceReporter) Applied(e *journal.Entry) {
 		return
 	}
 	r.last = cause
-	if cause == locktable.NoGrace {
+	if cause == lockcmd.NoGrace {
 		r.log.Info("grace period has ended")
 	} else {
 		r.log.Warn("no locks are granted during the grace period", "reason", activity.GraceReason(cause), "hint", activity.EndGraceHint)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	"github.com/holdfast-dev/holdfast/conformance/model"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
 )
@@ -129,9 +129,9 @@ func sameRecord(a, b raftnode.LogRecord) bool {
 func entryOf(record raftnode.LogRecord) check.Entry {
 	e := check.Entry{Batch: model.Batch{Index: record.Index, Stamp: record.Entry.Stamp, Version: record.Entry.Version}, Applied: check.Never}
 	for _, c := range record.Entry.Commands {
-		if _, ok := c.(*locktable.UpdateDirectory); ok {
+		if _, ok := c.(*lockcmd.UpdateDirectory); ok {
 			// The leader records the nodes' keys. Like its SetCapacity, that changes nothing in the model.
-			c = &locktable.SetCapacity{}
+			c = &lockcmd.SetCapacity{}
 		}
 		e.Commands = append(e.Commands, modelcheck.ToModel(c))
 	}

@@ -10,11 +10,12 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // pair applies the same batches to a lock table and to the reference model.
 type pair struct {
-	tuning   locktable.Tuning
+	tuning   lockcmd.Tuning
 	table    *locktable.Table
 	model    *model.Table
 	records  records
@@ -23,7 +24,7 @@ type pair struct {
 }
 
 // newPair returns an empty pair. The caller must close its records.
-func newPair(tuning locktable.Tuning) *pair {
+func newPair(tuning lockcmd.Tuning) *pair {
 	return &pair{
 		tuning: tuning,
 		table:  locktable.NewWithTuning(tuning),
@@ -37,7 +38,7 @@ const restoreEvery = 17
 
 // apply applies a batch to the table and the model. It returns the table's effects and the first
 // difference, or "" if they agree.
-func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string) {
+func (p *pair) apply(b lockcmd.Batch) (fx lockcmd.Effects, difference string) {
 	defer func() {
 		if r := recover(); r != nil {
 			difference = fmt.Sprintf("panic: %v\n%s", r, debug.Stack())
@@ -81,23 +82,23 @@ func (p *pair) apply(b locktable.Batch) (fx locktable.Effects, difference string
 
 // predictsWait reports whether MustWait holds for the batch's first command. It returns false if
 // expiry or backlog processing could free the lock first.
-func (p *pair) predictsWait(b locktable.Batch) bool {
+func (p *pair) predictsWait(b lockcmd.Batch) bool {
 	if p.backlog || len(b.Commands) == 0 || b.Stamp > p.table.Time() {
 		return false
 	}
-	c, ok := b.Commands[0].(*locktable.Acquire)
+	c, ok := b.Commands[0].(*lockcmd.Acquire)
 	return ok && p.table.MustWait(c)
 }
 
 // checkWaited describes the failure if a command that was predicted to block was granted
 // immediately. Deduplicated results and grants caused by deadlock resolution are allowed.
-func checkWaited(b locktable.Batch, fx locktable.Effects) string {
+func checkWaited(b lockcmd.Batch, fx lockcmd.Effects) string {
 	r := fx.Results[0]
-	if r.Outcome != locktable.Granted || r.First != 0 {
+	if r.Outcome != lockcmd.Granted || r.First != 0 {
 		return ""
 	}
 	for _, e := range fx.Events {
-		if e.Kind == locktable.EventDeadlock {
+		if e.Kind == lockcmd.EventDeadlock {
 			return ""
 		}
 	}
@@ -123,7 +124,7 @@ func (p *pair) restore() string {
 }
 
 // diffEffects compares the table's effects for a batch with the model's.
-func diffEffects(got locktable.Effects, want model.Effects) string {
+func diffEffects(got lockcmd.Effects, want model.Effects) string {
 	var b strings.Builder
 	if got.Time != want.Time {
 		fmt.Fprintf(&b, "T: table %d, model %d\n", got.Time, want.Time)
@@ -203,7 +204,7 @@ func lineDiff(got, want string) string {
 	return b.String()
 }
 
-func snapshotAndRestore(t *locktable.Table, tuning locktable.Tuning) (*locktable.Table, error) {
+func snapshotAndRestore(t *locktable.Table, tuning lockcmd.Tuning) (*locktable.Table, error) {
 	all, err := t.Snapshot().ReadAll()
 	if err != nil {
 		return nil, err

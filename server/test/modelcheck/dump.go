@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // dumpModel formats the model's state in the format of Table.Dump.
@@ -66,7 +66,7 @@ func dumpModel(m *model.Table) string {
 		return strings.Compare(a.Session.Namespace, b.Session.Namespace)
 	})
 	for _, r := range queue {
-		fmt.Fprintf(&b, "waiter %s in %s %s\n", locktable.Index(r.Arrival), r.Session.Namespace, formatWaiter(r))
+		fmt.Fprintf(&b, "waiter %s in %s %s\n", lockcmd.Index(r.Arrival), r.Session.Namespace, formatWaiter(r))
 	}
 	decided := slices.Clone(m.Decided)
 	slices.SortFunc(decided, func(a, b *model.Request) int {
@@ -74,13 +74,13 @@ func dumpModel(m *model.Table) string {
 			cmp.Compare(a.Arrival.Offset, b.Arrival.Offset))
 	})
 	for _, r := range decided {
-		fmt.Fprintf(&b, "decided %s %s\n", locktable.Index(r.Arrival), formatOwner(r.Owner))
+		fmt.Fprintf(&b, "decided %s %s\n", lockcmd.Index(r.Arrival), formatOwner(r.Owner))
 	}
 	for _, d := range m.Deadlocks {
-		fmt.Fprintf(&b, "deadlock at %s T=%d in %s victim=%s", locktable.Index(d.At), d.Time, d.Namespace,
-			locktable.Index(d.Victim))
+		fmt.Fprintf(&b, "deadlock at %s T=%d in %s victim=%s", lockcmd.Index(d.At), d.Time, d.Namespace,
+			lockcmd.Index(d.Victim))
 		for _, c := range d.Cycle {
-			fmt.Fprintf(&b, " %s:%s:%s", formatOwner(c.Owner), c.Name, locktable.Mode(c.Mode))
+			fmt.Fprintf(&b, " %s:%s:%s", formatOwner(c.Owner), c.Name, lockcmd.Mode(c.Mode))
 		}
 		b.WriteByte('\n')
 	}
@@ -100,11 +100,11 @@ func dumpAuth(b *strings.Builder, m *model.Table) {
 }
 
 func formatWaiter(r *model.Request) string {
-	var passers []locktable.Index
+	var passers []lockcmd.Index
 	for p := range r.PassedBy {
-		passers = append(passers, locktable.Index(p))
+		passers = append(passers, lockcmd.Index(p))
 	}
-	slices.SortFunc(passers, func(a, b locktable.Index) int {
+	slices.SortFunc(passers, func(a, b lockcmd.Index) int {
 		return cmp.Or(cmp.Compare(a.Entry, b.Entry), cmp.Compare(a.Offset, b.Offset))
 	})
 	converts, explicit := requestedClaims(r)
@@ -114,7 +114,7 @@ func formatWaiter(r *model.Request) string {
 }
 
 // requestedClaims returns the grant that a request converts, or 0, and its explicit claims.
-func requestedClaims(r *model.Request) (converts int64, explicit []locktable.Claim) {
+func requestedClaims(r *model.Request) (converts int64, explicit []lockcmd.Claim) {
 	if r.Converts != nil {
 		return r.Converts.ID, sortedClaims([]model.Claim{{Name: r.ConvertedName(), Mode: r.Command.Mode}})
 	}
@@ -128,11 +128,11 @@ func formatOwner(o model.Owner) string {
 	return fmt.Sprintf("s%d/%s", o.Session, o.Key)
 }
 
-func sortedClaims(claims []model.Claim) (all []locktable.Claim) {
+func sortedClaims(claims []model.Claim) (all []lockcmd.Claim) {
 	for _, c := range claims {
-		all = append(all, locktable.Claim{Name: c.Name, Mode: locktable.Mode(c.Mode), Permits: c.Permits, Take: c.Take})
+		all = append(all, lockcmd.Claim{Name: c.Name, Mode: lockcmd.Mode(c.Mode), Permits: c.Permits, Take: c.Take})
 	}
-	slices.SortFunc(all, func(a, b locktable.Claim) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b lockcmd.Claim) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // chooser supplies the generator's choices from a random source, fuzz input or rapid.
@@ -19,65 +19,65 @@ type chooser interface {
 type generator struct {
 	chooser
 	index      uint64
-	now        locktable.Millis
+	now        lockcmd.Millis
 	sessions   []*client
 	grants     []knownGrant
-	renewal    sentRenewal           // the latest
-	script     [][]locktable.Command // queued batches of the current script
-	sequel     func()                // extends the script after its batches have been applied
+	renewal    sentRenewal         // the latest
+	script     [][]lockcmd.Command // queued batches of the current script
+	sequel     func()              // extends the script after its batches have been applied
 	scripts    int
 	hot        []string // heavily contended lock names
 	cold       int      // number of claims in 10 that use a rarely contended name
 	epoch      uint32
-	nonces     []locktable.Command // commands with a nonce, saved for retries
-	batchLimit int                 // exclusive limit on the size of an unscripted batch
-	nesting    int                 // percentage of acquires that list parents
-	permits    int                 // percentage of claims that are for permits
-	lastNested *locktable.Acquire
+	nonces     []lockcmd.Command // commands with a nonce, saved for retries
+	batchLimit int               // exclusive limit on the size of an unscripted batch
+	nesting    int               // percentage of acquires that list parents
+	permits    int               // percentage of claims that are for permits
+	lastNested *lockcmd.Acquire
 	admin      int    // percentage of commands that change the policy or tokens
 	revision   uint64 // of the policy
 	controls   controls
 	moves      moves
 
 	declaring    int // percentage of acquires with a declaration
-	declarations [6]*locktable.Declaration
+	declarations [6]*lockcmd.Declaration
 }
 
 // client is the client-side state of a session.
 type client struct {
-	id        locktable.SessionID
+	id        lockcmd.SessionID
 	principal string
 	namespace string
 	implicit  bool
 	next      uint64
-	sent      []locktable.Command // commands saved for retries
+	sent      []lockcmd.Command // commands saved for retries
 	ended     bool
 }
 
 type sentRenewal struct {
 	owner *client
-	grant locktable.GrantID
+	grant lockcmd.GrantID
 	index uint64
 }
 
 // knownGrant is a grant that the generator has observed. It may have ended since.
 type knownGrant struct {
-	id     locktable.GrantID
+	id     lockcmd.GrantID
 	client *client
 	names  []string
 }
 
 var (
-	ttls       = []locktable.Millis{1_000, 1_000, 2_000, 5_000, 30_000}
-	waits      = []locktable.Millis{0, 0, 50, 200, 1_000, 5_000, 60_000, 60_000}
-	timeSteps  = []locktable.Millis{0, 0, 0, 1, 10, 50, 50, 100, 200, 400}
-	leases     = []locktable.Millis{0, 0, 0, 0, 100, 300, 1_000}
-	maxHolds   = []locktable.Millis{0, 0, 0, 0, 0, 200, 1_000}
-	minHolds   = []locktable.Millis{0, 0, 0, 0, 0, 0, 0, 0, 100, 1_500}
-	delays     = []locktable.Millis{0, 0, 0, 100, 1_000}
+	ttls       = []lockcmd.Millis{1_000, 1_000, 2_000, 5_000, 30_000}
+	waits      = []lockcmd.Millis{0, 0, 50, 200, 1_000, 5_000, 60_000, 60_000}
+	timeSteps  = []lockcmd.Millis{0, 0, 0, 1, 10, 50, 50, 100, 200, 400}
+	leases     = []lockcmd.Millis{0, 0, 0, 0, 100, 300, 1_000}
+	maxHolds   = []lockcmd.Millis{0, 0, 0, 0, 0, 200, 1_000}
+	minHolds   = []lockcmd.Millis{0, 0, 0, 0, 0, 0, 0, 0, 100, 1_500}
+	delays     = []lockcmd.Millis{0, 0, 0, 100, 1_000}
 	priorities = []int32{0, 0, 0, 0, 1, 1, -1, 5, -100, 100}
-	modes      = []locktable.Mode{locktable.X, locktable.X, locktable.X, locktable.S, locktable.S,
-		locktable.IX, locktable.IS, locktable.SIX}
+	modes      = []lockcmd.Mode{lockcmd.X, lockcmd.X, lockcmd.X, lockcmd.S, lockcmd.S,
+		lockcmd.IX, lockcmd.IS, lockcmd.SIX}
 	keys           = []string{"", "", "", "k", "an-owner-key-too-long-for-inline"}
 	metadataValues = []string{"", "", "m", "n"}
 	trees          = [][]string{
@@ -110,7 +110,7 @@ func newGenerator(c chooser) *generator {
 }
 
 // batch generates the next batch.
-func (g *generator) batch() locktable.Batch {
+func (g *generator) batch() lockcmd.Batch {
 	g.index++
 	g.now += pick(g, timeSteps)
 	switch {
@@ -121,15 +121,15 @@ func (g *generator) batch() locktable.Batch {
 	case g.chance(1) && g.chance(30):
 		g.now += 600_000
 	}
-	b := locktable.Batch{Index: g.index, Stamp: g.now, Version: locktable.MaxSemanticsVersion}
+	b := lockcmd.Batch{Index: g.index, Stamp: g.now, Version: lockcmd.MaxSemanticsVersion}
 	if g.chance(2) {
 		b.Stamp -= 500 // cluster time must not move backwards
 	}
 	if g.index == 1 {
 		key := uint64(g.IntN(10))
-		floor := key % 2 * uint64(locktable.FirstToken(1)-20) // soon passes the first epoch that a recovery tries
-		b.Commands = append(b.Commands, &locktable.Bootstrap{ClusterID: "model", SessionKey: key, TokenFloor: floor},
-			&locktable.SetPolicy{Policy: permissivePolicy})
+		floor := key % 2 * uint64(lockcmd.FirstToken(1)-20) // soon passes the first epoch that a recovery tries
+		b.Commands = append(b.Commands, &lockcmd.Bootstrap{ClusterID: "model", SessionKey: key, TokenFloor: floor},
+			&lockcmd.SetPolicy{Policy: permissivePolicy})
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
 		}
@@ -155,8 +155,8 @@ func (g *generator) batch() locktable.Batch {
 	return b
 }
 
-func (g *generator) open() locktable.Command {
-	c := &locktable.OpenSession{Principal: mainPrincipal, Groups: pick(g, groupLists), Namespace: "default", TTL: pick(g, ttls)}
+func (g *generator) open() lockcmd.Command {
+	c := &lockcmd.OpenSession{Principal: mainPrincipal, Groups: pick(g, groupLists), Namespace: "default", TTL: pick(g, ttls)}
 	if g.chance(15) {
 		c.Principal = otherPrincipal
 	}
@@ -193,8 +193,8 @@ func (g *generator) acked(c *client) uint64 {
 
 // caller returns a Caller with the next request ID. It occasionally substitutes an incorrect ID,
 // principal or session.
-func (g *generator) caller(c *client) locktable.Caller {
-	caller := locktable.Caller{Principal: c.principal, Groups: pick(g, groupLists), Session: c.id}
+func (g *generator) caller(c *client) lockcmd.Caller {
+	caller := lockcmd.Caller{Principal: c.principal, Groups: pick(g, groupLists), Session: c.id}
 	c.next++
 	caller.Request = c.next
 	switch {
@@ -210,7 +210,7 @@ func (g *generator) caller(c *client) locktable.Caller {
 	case g.chance(1):
 		caller.Principal = "intruder"
 	case g.chance(1):
-		caller.Session = pick(g, []locktable.SessionID{0, c.id + 1, pick(g, g.sessions).id})
+		caller.Session = pick(g, []lockcmd.SessionID{0, c.id + 1, pick(g, g.sessions).id})
 	}
 	return caller
 }
@@ -223,13 +223,13 @@ func (g *generator) expectedNamespace(c *client) string {
 	return pick(g, []string{c.namespace, c.namespace, "other"})
 }
 
-func (g *generator) saveForRetry(c *client, command locktable.Command) locktable.Command {
+func (g *generator) saveForRetry(c *client, command lockcmd.Command) lockcmd.Command {
 	c.sent = append(c.sent, command)
 	return command
 }
 
 // command generates a random command. It may return nil.
-func (g *generator) command() locktable.Command {
+func (g *generator) command() lockcmd.Command {
 	if g.chance(g.controls.percent) {
 		return g.control()
 	}
@@ -248,7 +248,7 @@ func (g *generator) command() locktable.Command {
 		return g.saveForRetry(c, g.acquire(c))
 	case n < 550:
 		if grant, owner := g.pickGrant(c); owner != nil {
-			return g.saveForRetry(owner, &locktable.Release{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner),
+			return g.saveForRetry(owner, &lockcmd.Release{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner),
 				WaiveMinHold: g.chance(30)})
 		}
 	case n < 640:
@@ -257,11 +257,11 @@ func (g *generator) command() locktable.Command {
 		}
 	case n < 690:
 		if r := g.renewal; r.owner != nil && g.chance(30) {
-			return g.saveForRetry(r.owner, &locktable.Renew{Caller: g.caller(r.owner), Grant: r.grant, ShortenAfter: r.index})
+			return g.saveForRetry(r.owner, &lockcmd.Renew{Caller: g.caller(r.owner), Grant: r.grant, ShortenAfter: r.index})
 		}
 		if grant, owner := g.pickGrant(c); owner != nil {
 			g.renewal = sentRenewal{owner, grant.id, g.index}
-			return g.saveForRetry(owner, &locktable.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner),
+			return g.saveForRetry(owner, &lockcmd.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner),
 				Lease: pick(g, leases), MinHold: pick(g, minHolds)})
 		}
 	case n < 740:
@@ -271,18 +271,18 @@ func (g *generator) command() locktable.Command {
 	case n < 870:
 		return g.open()
 	case n < 900:
-		return &locktable.CloseSession{Principal: c.principal, Session: c.id, Abandon: g.chance(40)}
+		return &lockcmd.CloseSession{Principal: c.principal, Session: c.id, Abandon: g.chance(40)}
 	case n < 930:
-		return &locktable.RenewSession{Principal: c.principal, Session: c.id, Acked: g.acked(c)}
+		return &lockcmd.RenewSession{Principal: c.principal, Session: c.id, Acked: g.acked(c)}
 	case n < 965:
 		return g.sessionless()
 	case n < 980:
 		if grant, _ := g.pickGrant(c); grant.id != 0 {
-			return &locktable.RevokeGrant{Grant: grant.id, Reason: "why", Namespace: g.expectedNamespace(c),
-				Session: pick(g, []locktable.SessionID{0, grant.client.id, c.id}), Principal: pick(g, operators)}
+			return &lockcmd.RevokeGrant{Grant: grant.id, Reason: "why", Namespace: g.expectedNamespace(c),
+				Session: pick(g, []lockcmd.SessionID{0, grant.client.id, c.id}), Principal: pick(g, operators)}
 		}
 	case n < 988:
-		return &locktable.RevokeSession{Principal: pick(g, operators), Session: c.id, Reason: "because", Namespace: g.expectedNamespace(c)}
+		return &lockcmd.RevokeSession{Principal: pick(g, operators), Session: c.id, Reason: "because", Namespace: g.expectedNamespace(c)}
 	case n < 993:
 		return g.limits()
 	case n < 995:
@@ -291,8 +291,8 @@ func (g *generator) command() locktable.Command {
 		if g.chance(20) {
 			g.epoch += 1 + uint32(g.IntN(3))
 		}
-		return &locktable.Recover{
-			Epoch: pick(g, []uint32{g.epoch, g.epoch, 0, locktable.MaxEpoch + 1}), Grace: pick(g, []locktable.Millis{0, 200, 1000, 5000}),
+		return &lockcmd.Recover{
+			Epoch: pick(g, []uint32{g.epoch, g.epoch, 0, lockcmd.MaxEpoch + 1}), Grace: pick(g, []lockcmd.Millis{0, 200, 1000, 5000}),
 			SessionKey: 10 + uint64(g.epoch), TokenOffset: g.epoch % 3 * 1000,
 		}
 	}
@@ -301,28 +301,28 @@ func (g *generator) command() locktable.Command {
 
 // term activates a semantics version or begins a term. In the latter case, it may then prove a revert, and end the
 // grace period early (HF-6.5, HF-6.6, HF-23.10).
-func (g *generator) term() locktable.Command {
+func (g *generator) term() lockcmd.Command {
 	if g.chance(25) {
-		return &locktable.SetSemantics{Version: uint32(g.IntN(5))}
+		return &lockcmd.SetSemantics{Version: uint32(g.IntN(5))}
 	}
 	if g.chance(50) {
-		unknown := &locktable.RenewSession{Principal: mainPrincipal, Session: pick(g, []locktable.SessionID{1 << 20, 1 << 50, 1<<62 + 1})}
-		g.enqueue(g.command(), unknown, g.command(), g.command(), &locktable.EndGrace{Principal: pick(g, operators)})
+		unknown := &lockcmd.RenewSession{Principal: mainPrincipal, Session: pick(g, []lockcmd.SessionID{1 << 20, 1 << 50, 1<<62 + 1})}
+		g.enqueue(g.command(), unknown, g.command(), g.command(), &lockcmd.EndGrace{Principal: pick(g, operators)})
 	}
-	return &locktable.BeginTerm{
-		TokenFloor:  pick(g, []uint64{0, 1000 * g.index, uint64(locktable.FirstToken(g.epoch)) + 1000*g.index, 1 << 62}),
-		GracePeriod: pick(g, []locktable.Millis{0, 200, 1000}), StartGrace: pick(g, []locktable.GraceCause{locktable.NoGrace, locktable.GraceOfNewCluster}),
+	return &lockcmd.BeginTerm{
+		TokenFloor:  pick(g, []uint64{0, 1000 * g.index, uint64(lockcmd.FirstToken(g.epoch)) + 1000*g.index, 1 << 62}),
+		GracePeriod: pick(g, []lockcmd.Millis{0, 200, 1000}), StartGrace: pick(g, []lockcmd.GraceCause{lockcmd.NoGrace, lockcmd.GraceOfNewCluster}),
 	}
 }
 
 // limits lowers the quotas, or marks memory as full for a few commands (HF-10.6).
-func (g *generator) limits() locktable.Command {
+func (g *generator) limits() lockcmd.Command {
 	if g.chance(25) {
-		g.enqueue(g.command(), g.command(), g.command(), &locktable.RecordAction{},
-			&locktable.SetMemoryFull{}, &locktable.SetLimits{Limits: locktable.DefaultLimits})
-		return &locktable.SetMemoryFull{Full: true}
+		g.enqueue(g.command(), g.command(), g.command(), &lockcmd.RecordAction{},
+			&lockcmd.SetMemoryFull{}, &lockcmd.SetLimits{Limits: lockcmd.DefaultLimits})
+		return &lockcmd.SetMemoryFull{Full: true}
 	}
-	return &locktable.SetLimits{Limits: locktable.Limits{WaitersPerName: uint32(1 + g.IntN(12)),
+	return &lockcmd.SetLimits{Limits: lockcmd.Limits{WaitersPerName: uint32(1 + g.IntN(12)),
 		GrantsPerSession: uint32(1 + g.IntN(20)), SessionsPerPrincipal: uint32(3 + g.IntN(20))}}
 }
 
@@ -344,31 +344,31 @@ func (g *generator) pickGrant(c *client) (knownGrant, *client) {
 	return grant, grant.client
 }
 
-func (g *generator) pickClaims(maxClaims int) []locktable.Claim {
-	var claims []locktable.Claim
+func (g *generator) pickClaims(maxClaims int) []lockcmd.Claim {
+	var claims []lockcmd.Claim
 	for range 1 + g.IntN(maxClaims) {
 		name := pick(g, g.hot)
 		if g.IntN(10) < g.cold {
 			name = fmt.Sprint("cold/", g.IntN(20))
 		}
-		if !slices.ContainsFunc(claims, func(c locktable.Claim) bool { return c.Name == name }) {
+		if !slices.ContainsFunc(claims, func(c lockcmd.Claim) bool { return c.Name == name }) {
 			claims = append(claims, g.randomClaim(name))
 		}
 	}
 	return claims
 }
 
-func (g *generator) acquire(c *client) *locktable.Acquire {
+func (g *generator) acquire(c *client) *lockcmd.Acquire {
 	maxClaims := 1
 	if g.chance(30) {
 		maxClaims = 4
 	}
-	a := &locktable.Acquire{Caller: g.caller(c), Owner: pick(g, keys), Claims: g.pickClaims(maxClaims),
+	a := &lockcmd.Acquire{Caller: g.caller(c), Owner: pick(g, keys), Claims: g.pickClaims(maxClaims),
 		WaitLimit: pick(g, waits), Priority: pick(g, priorities),
-		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), MaxHold: pick(g, maxHolds), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, NoReentry: g.chance(8)}
+		GrantOptions: lockcmd.GrantOptions{Lease: pick(g, leases), MaxHold: pick(g, maxHolds), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, NoReentry: g.chance(8)}
 	a.MinHold, a.NotifyContention = pick(g, minHolds), g.chance(25)
 	if g.chance(10) {
-		a.OnDeadlock = locktable.ReleaseOwner
+		a.OnDeadlock = lockcmd.ReleaseOwner
 	}
 	if a.Session == 0 {
 		a.Session = c.id
@@ -384,7 +384,7 @@ func (g *generator) acquire(c *client) *locktable.Acquire {
 
 // nest gives an acquire parents or enclosing grants, not all of them valid, or makes it a sibling of the previous
 // nested acquire (HF-5.4, HF-5.5).
-func (g *generator) nest(a *locktable.Acquire) {
+func (g *generator) nest(a *lockcmd.Acquire) {
 	if g.chance(60) {
 		a.Owner = fmt.Sprint("t", g.IntN(50))
 	}
@@ -403,11 +403,11 @@ func (g *generator) nest(a *locktable.Acquire) {
 	}
 }
 
-func (g *generator) parents() (refs []locktable.GrantRef) {
+func (g *generator) parents() (refs []lockcmd.GrantRef) {
 	share := pick(g, []int{15, 50, 90})
 	for _, h := range g.grants {
 		if g.chance(share) {
-			ref := locktable.GrantRef{Grant: h.id, Session: h.client.id}
+			ref := lockcmd.GrantRef{Grant: h.id, Session: h.client.id}
 			if g.chance(10) {
 				ref.Session = 0
 			}
@@ -417,21 +417,21 @@ func (g *generator) parents() (refs []locktable.GrantRef) {
 	return refs
 }
 
-func (g *generator) sessionless() locktable.Command {
+func (g *generator) sessionless() lockcmd.Command {
 	names := []string{"default", "default", "default", "other"}
-	a := &locktable.Acquire{Caller: locktable.Caller{Principal: pick(g, []string{mainPrincipal, mainPrincipal, otherPrincipal}), Groups: pick(g, groupLists)},
+	a := &lockcmd.Acquire{Caller: lockcmd.Caller{Principal: pick(g, []string{mainPrincipal, mainPrincipal, otherPrincipal}), Groups: pick(g, groupLists)},
 		Claims: g.pickClaims(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
-		GrantOptions: locktable.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, Nonce: fmt.Sprint("a", g.IntN(30))}
+		GrantOptions: lockcmd.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, Nonce: fmt.Sprint("a", g.IntN(30))}
 	if g.chance(30) {
-		return &locktable.Cancel{Caller: locktable.Caller{Principal: a.Principal}, Namespace: a.Namespace,
+		return &lockcmd.Cancel{Caller: lockcmd.Caller{Principal: a.Principal}, Namespace: a.Namespace,
 			Nonce: a.Nonce}
 	}
 	g.nonces = append(g.nonces, a)
 	return a
 }
 
-func (g *generator) convert(c *client, grant knownGrant) *locktable.Convert {
-	v := &locktable.Convert{Caller: g.caller(c), Grant: grant.id, Name: pick(g, grant.names), Namespace: g.expectedNamespace(c),
+func (g *generator) convert(c *client, grant knownGrant) *lockcmd.Convert {
+	v := &lockcmd.Convert{Caller: g.caller(c), Grant: grant.id, Name: pick(g, grant.names), Namespace: g.expectedNamespace(c),
 		Mode: pick(g, modes), WaitLimit: pick(g, waits), Priority: pick(g, priorities)}
 	switch {
 	case g.chance(10):
@@ -440,10 +440,10 @@ func (g *generator) convert(c *client, grant knownGrant) *locktable.Convert {
 		v.Name = pick(g, g.hot)
 	}
 	if g.chance(12) {
-		v.Mode = locktable.None
+		v.Mode = lockcmd.None
 	}
 	if g.chance(10) {
-		v.OnDeadlock = locktable.ReleaseOwner
+		v.OnDeadlock = lockcmd.ReleaseOwner
 	}
 	if g.chance(g.nesting) {
 		v.Parents = g.parents()
@@ -451,8 +451,8 @@ func (g *generator) convert(c *client, grant knownGrant) *locktable.Convert {
 	return v
 }
 
-func (g *generator) cancel(c *client) locktable.Command {
-	caller := locktable.Caller{Principal: c.principal, Session: c.id}
+func (g *generator) cancel(c *client) lockcmd.Command {
+	caller := lockcmd.Caller{Principal: c.principal, Session: c.id}
 	caller.Request = uint64(1 + g.IntN(int(c.next)+1))
 	if g.chance(60) {
 		caller.Request = uint64(max(1, int(c.next)-g.IntN(4)))
@@ -460,21 +460,21 @@ func (g *generator) cancel(c *client) locktable.Command {
 	if g.chance(10) {
 		caller.Request = c.next + 1 + uint64(g.IntN(3))
 	}
-	return &locktable.Cancel{Caller: caller}
+	return &lockcmd.Cancel{Caller: caller}
 }
 
 // observe updates the known sessions and grants from the effects of a batch.
-func (g *generator) observe(b locktable.Batch, fx locktable.Effects) {
+func (g *generator) observe(b lockcmd.Batch, fx lockcmd.Effects) {
 	for i, r := range fx.Results {
 		g.revision = max(g.revision, r.Revision)
 		g.moves.observe(b.Commands[i], r.Outcome)
-		if r.Session == 0 || r.Outcome == locktable.Rejected && r.SessionDeadline == 0 {
+		if r.Session == 0 || r.Outcome == lockcmd.Rejected && r.SessionDeadline == 0 {
 			continue
 		}
 		switch c := b.Commands[i].(type) { //nolint:gochecksumtype // only these commands open sessions
-		case *locktable.OpenSession:
+		case *lockcmd.OpenSession:
 			g.addClient(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace})
-		case *locktable.Acquire:
+		case *lockcmd.Acquire:
 			if c.Session == 0 {
 				g.addClient(&client{id: r.Session, principal: c.Principal, namespace: c.Namespace, implicit: true, next: 1})
 			}
@@ -482,11 +482,11 @@ func (g *generator) observe(b locktable.Batch, fx locktable.Effects) {
 	}
 	for _, e := range fx.Events {
 		switch {
-		case e.Kind == locktable.EventSessionEnded:
+		case e.Kind == lockcmd.EventSessionEnded:
 			if c := g.client(e.Session); c != nil {
 				c.ended = true
 			}
-		case e.Grant.ID != 0 && (e.Kind == locktable.EventGranted || e.Kind == locktable.EventOutcome):
+		case e.Grant.ID != 0 && (e.Kind == lockcmd.EventGranted || e.Kind == lockcmd.EventOutcome):
 			if c := g.client(e.Session); c != nil {
 				h := knownGrant{id: e.Grant.ID, client: c}
 				for _, n := range e.Grant.Claims {
@@ -494,7 +494,7 @@ func (g *generator) observe(b locktable.Batch, fx locktable.Effects) {
 				}
 				g.grants = append(g.grants, h)
 			}
-		case e.Kind == locktable.EventGrantEnded && !g.chance(20):
+		case e.Kind == lockcmd.EventGrantEnded && !g.chance(20):
 			g.grants = slices.DeleteFunc(g.grants, func(h knownGrant) bool { return h.id == e.Grant.ID })
 		}
 	}
@@ -516,7 +516,7 @@ func (g *generator) addClient(c *client) {
 	}
 }
 
-func (g *generator) client(id locktable.SessionID) *client {
+func (g *generator) client(id lockcmd.SessionID) *client {
 	for _, c := range g.sessions {
 		if c.id == id {
 			return c

@@ -3,7 +3,7 @@ package modelcheck
 import (
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // meetCondition takes a grant, imposes a condition on it, sends requests of every shape and lifts the condition
@@ -14,11 +14,11 @@ func (g *generator) meetCondition() {
 		return
 	}
 	root := g.scriptLockName(0)
-	claims := []locktable.Claim{{Name: root, Mode: pick(g, []locktable.Mode{locktable.IS, locktable.IS, locktable.S, locktable.IX})}}
+	claims := []lockcmd.Claim{{Name: root, Mode: pick(g, []lockcmd.Mode{lockcmd.IS, lockcmd.IS, lockcmd.S, lockcmd.IX})}}
 	if g.chance(75) {
-		claims = append(claims, locktable.Claim{Name: root + "/child", Mode: pick(g, []locktable.Mode{locktable.X, pick(g, modes)})})
+		claims = append(claims, lockcmd.Claim{Name: root + "/child", Mode: pick(g, []lockcmd.Mode{lockcmd.X, pick(g, modes)})})
 	}
-	single := locktable.Claim{Name: root + "/single", Mode: locktable.S}
+	single := lockcmd.Claim{Name: root + "/single", Mode: lockcmd.S}
 	g.enqueue(g.scriptAcquire(owners[0], 0, claims...), g.scriptAcquire(owners[1], 0, single))
 	g.sequel = func() {
 		var grants []knownGrant
@@ -39,48 +39,48 @@ func (g *generator) meetCondition() {
 
 // condition returns the commands that freeze root, drain its namespace or request the release of the grants, and
 // those that undo this. It occasionally returns none.
-func (g *generator) condition(root string, grants []knownGrant) (impose, lift []locktable.Command) {
+func (g *generator) condition(root string, grants []knownGrant) (impose, lift []lockcmd.Command) {
 	namespace, m := grants[0].client.namespace, &g.moves
 	switch g.IntN(6) {
 	case 0, 1, 2:
 		prefix := pick(g, []string{"", root, root, root + "/child"})
-		return []locktable.Command{&locktable.Freeze{Namespace: namespace, Prefix: prefix, Reason: "repairs"}},
-			[]locktable.Command{&locktable.Thaw{Namespace: namespace, Prefix: prefix}}
+		return []lockcmd.Command{&lockcmd.Freeze{Namespace: namespace, Prefix: prefix, Reason: "repairs"}},
+			[]lockcmd.Command{&lockcmd.Thaw{Namespace: namespace, Prefix: prefix}}
 	case 3:
-		place := func(state locktable.PlacementState) locktable.Command {
+		place := func(state lockcmd.PlacementState) lockcmd.Command {
 			m.generation++
-			return &locktable.SetPlacement{Guard: m.guard, Placement: locktable.Placement{Namespace: namespace, Generation: m.generation, State: state}}
+			return &lockcmd.SetPlacement{Guard: m.guard, Placement: lockcmd.Placement{Namespace: namespace, Generation: m.generation, State: state}}
 		}
-		return []locktable.Command{&locktable.EnableSharding{Name: "east", IsDirectory: true}, place(locktable.Draining)},
-			[]locktable.Command{place(locktable.Serving), &locktable.Reconcile{Guard: m.guard}}
+		return []lockcmd.Command{&lockcmd.EnableSharding{Name: "east", IsDirectory: true}, place(lockcmd.Draining)},
+			[]lockcmd.Command{place(lockcmd.Serving), &lockcmd.Reconcile{Guard: m.guard}}
 	case 4:
 		for _, h := range grants {
-			impose = append(impose, &locktable.RequestRelease{Grant: h.id, Session: h.client.id, Reason: "deploy", RevokeAfter: pick(g, leases)})
+			impose = append(impose, &lockcmd.RequestRelease{Grant: h.id, Session: h.client.id, Reason: "deploy", RevokeAfter: pick(g, leases)})
 		}
 	}
 	return impose, nil
 }
 
 // requestsAround returns a request of each shape. held is the grant on root, and owners[1] holds single.
-func (g *generator) requestsAround(root string, single locktable.Claim, owners []lockOwner, held knownGrant) []locktable.Command {
-	convert := func(name string, mode locktable.Mode) locktable.Command {
+func (g *generator) requestsAround(root string, single lockcmd.Claim, owners []lockOwner, held knownGrant) []lockcmd.Command {
+	convert := func(name string, mode lockcmd.Mode) lockcmd.Command {
 		c := g.convert(held.client, held)
 		c.Name, c.Mode, c.WaitLimit = name, mode, 60_000
 		return g.saveForRetry(held.client, c)
 	}
-	acquire := func(claims ...locktable.Claim) *locktable.Acquire {
-		return g.scriptAcquire(pick(g, owners), 1_000, claims...).(*locktable.Acquire)
+	acquire := func(claims ...lockcmd.Claim) *lockcmd.Acquire {
+		return g.scriptAcquire(pick(g, owners), 1_000, claims...).(*lockcmd.Acquire)
 	}
-	child, other := locktable.Claim{Name: root + "/child", Mode: pick(g, modes)}, locktable.Claim{Name: root + "/other", Mode: pick(g, modes)}
-	nested, declared := acquire(locktable.Claim{Name: root, Mode: pick(g, modes)}), acquire(other)
-	nested.Parents = []locktable.GrantRef{{Grant: held.id, Session: held.client.id}}
-	enclosed := acquire(locktable.Claim{Name: root, Mode: pick(g, modes)})
+	child, other := lockcmd.Claim{Name: root + "/child", Mode: pick(g, modes)}, lockcmd.Claim{Name: root + "/other", Mode: pick(g, modes)}
+	nested, declared := acquire(lockcmd.Claim{Name: root, Mode: pick(g, modes)}), acquire(other)
+	nested.Parents = []lockcmd.GrantRef{{Grant: held.id, Session: held.client.id}}
+	enclosed := acquire(lockcmd.Claim{Name: root, Mode: pick(g, modes)})
 	enclosed.Enclosing = nested.Parents
-	declared.Declaration = &locktable.Declaration{ID: root, Claims: []locktable.Claim{child, other}}
-	return []locktable.Command{
-		convert(root, pick(g, []locktable.Mode{locktable.IX, locktable.SIX})), convert(root, locktable.IX), convert(root, pick(g, modes)),
-		convert(child.Name, locktable.IS), convert(pick(g, held.names), locktable.None),
+	declared.Declaration = &lockcmd.Declaration{ID: root, Claims: []lockcmd.Claim{child, other}}
+	return []lockcmd.Command{
+		convert(root, pick(g, []lockcmd.Mode{lockcmd.IX, lockcmd.SIX})), convert(root, lockcmd.IX), convert(root, pick(g, modes)),
+		convert(child.Name, lockcmd.IS), convert(pick(g, held.names), lockcmd.None),
 		g.scriptAcquire(owners[1], 1_000, single), nested, enclosed, declared,
-		acquire(locktable.Claim{Name: root, Mode: pick(g, modes)}, child), acquire(g.permitClaim(root+"/permits", 3)),
+		acquire(lockcmd.Claim{Name: root, Mode: pick(g, modes)}, child), acquire(g.permitClaim(root+"/permits", 3)),
 	}
 }

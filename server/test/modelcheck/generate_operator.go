@@ -1,40 +1,40 @@
 package modelcheck
 
 import (
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // controls is the generator's state for the commands of HF-28.
 type controls struct {
-	percent int                 // of all commands
-	freezes []*locktable.Freeze // not yet thawed
+	percent int               // of all commands
+	freezes []*lockcmd.Freeze // not yet thawed
 }
 
 // control generates an operator's command. It may return nil.
-func (g *generator) control() locktable.Command {
+func (g *generator) control() lockcmd.Command {
 	principal, reason := pick(g, operators), pick(g, []string{"deploy", "repairs"})
 	switch n := g.IntN(100); {
 	case n < 25:
-		c := &locktable.Freeze{Principal: principal, Namespace: pick(g, []string{"default", "default", "other"}), Reason: reason,
+		c := &lockcmd.Freeze{Principal: principal, Namespace: pick(g, []string{"default", "default", "other"}), Reason: reason,
 			Prefix: pick(g, []string{"", "cold", g.scriptLockName(0), pick(g, g.hot), pick(g, g.hot)})}
 		g.controls.freezes = append(g.controls.freezes, c)
 		return c
 	case n < 70 && len(g.controls.freezes) > 0:
 		c := g.controls.freezes[0]
 		g.controls.freezes = g.controls.freezes[1:]
-		return &locktable.Thaw{Principal: principal, Namespace: c.Namespace, Prefix: c.Prefix}
+		return &lockcmd.Thaw{Principal: principal, Namespace: c.Namespace, Prefix: c.Prefix}
 	case len(g.grants) == 0:
 		return nil
 	case n < 85:
 		grant := pick(g, g.grants)
-		return &locktable.RequestRelease{Principal: principal, Grant: grant.id, Session: grant.client.id,
+		return &lockcmd.RequestRelease{Principal: principal, Grant: grant.id, Session: grant.client.id,
 			Namespace: g.expectedNamespace(grant.client), Reason: reason, RevokeAfter: pick(g, leases)}
 	}
 	grant := pick(g, g.grants)
-	g.enqueue(&locktable.ClearTombstone{Principal: principal, Grant: grant.id, Namespace: grant.client.namespace,
+	g.enqueue(&lockcmd.ClearTombstone{Principal: principal, Grant: grant.id, Namespace: grant.client.namespace,
 		Name: pick(g, []string{grant.names[0], pick(g, g.hot)})})
-	return &locktable.RevokeGrant{Grant: grant.id}
+	return &lockcmd.RevokeGrant{Grant: grant.id}
 }
 
 // lockPolicies returns valid policies: no minimum exceeds any maximum.

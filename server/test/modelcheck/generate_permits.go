@@ -1,12 +1,12 @@
 package modelcheck
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable"
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 
 // randomClaim returns a claim on name, which is for permits in g.permits percent of the cases. The size
 // of the semaphore is occasionally different or left to the policy (HF-27.2).
-func (g *generator) randomClaim(name string) locktable.Claim {
+func (g *generator) randomClaim(name string) lockcmd.Claim {
 	if !g.chance(g.permits) {
-		return locktable.Claim{Name: name, Mode: pick(g, modes)}
+		return lockcmd.Claim{Name: name, Mode: pick(g, modes)}
 	}
 	c := g.permitClaim(name, 3)
 	if g.chance(4 + 3*g.admin) {
@@ -15,14 +15,14 @@ func (g *generator) randomClaim(name string) locktable.Claim {
 	return c
 }
 
-func (g *generator) permitClaim(name string, size int) locktable.Claim {
-	return locktable.Claim{Name: name, Mode: locktable.IX, Permits: uint32(size), Take: uint32(1 + g.IntN(size)/(1+g.IntN(3)))}
+func (g *generator) permitClaim(name string, size int) lockcmd.Claim {
+	return lockcmd.Claim{Name: name, Mode: lockcmd.IX, Permits: uint32(size), Take: uint32(1 + g.IntN(size)/(1+g.IntN(3)))}
 }
 
 // permitCycles lets a few owners compete repeatedly for two semaphores and two locks (HF-27.6).
 func (g *generator) permitCycles() {
 	owners, size := g.owners(2+g.IntN(6)), 2+g.IntN(6)
-	var commands []locktable.Command
+	var commands []lockcmd.Command
 	if len(owners) > 0 && g.chance(25) { // the first owner ends up waiting for all others at once
 		gate, one := g.permitClaim(g.scriptLockName(4), 1), g.permitClaim(g.scriptLockName(5), len(owners))
 		all := one
@@ -34,12 +34,12 @@ func (g *generator) permitCycles() {
 		commands = append(commands, g.scriptAcquire(owners[0], 60_000, all))
 	}
 	for range 3 * len(owners) {
-		var claims []locktable.Claim
+		var claims []lockcmd.Claim
 		for i := g.IntN(4); i < 4; i += 1 + g.IntN(8) {
 			if name := g.scriptLockName(i); i < 2 {
 				claims = append(claims, g.permitClaim(name, size))
 			} else {
-				claims = append(claims, locktable.Claim{Name: name, Mode: pick(g, modes)})
+				claims = append(claims, lockcmd.Claim{Name: name, Mode: pick(g, modes)})
 			}
 		}
 		commands = append(commands, g.scriptAcquire(pick(g, owners), 60_000, claims...))

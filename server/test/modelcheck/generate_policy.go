@@ -3,7 +3,7 @@ package modelcheck
 import (
 	"fmt"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -25,16 +25,16 @@ var (
 )
 
 // administer changes the policy or the API tokens (HF-15.4).
-func (g *generator) administer() locktable.Command {
+func (g *generator) administer() lockcmd.Command {
 	principal, groups, id := pick(g, operators), pick(g, groupLists), fmt.Sprint("t", g.IntN(5))
 	switch n := g.IntN(100); {
 	case n < 30:
-		return &locktable.CreateToken{Principal: principal, Groups: groups, ID: id, Name: pick(g, []string{"p", "p", "q"}),
+		return &lockcmd.CreateToken{Principal: principal, Groups: groups, ID: id, Name: pick(g, []string{"p", "p", "q"}),
 			Hash: [32]byte{byte(g.IntN(2))}, CreatedAt: g.now, ExpiresAt: g.now + pick(g, ttls)}
 	case n < 45:
-		return &locktable.RevokeToken{Principal: principal, Groups: groups, ID: id}
+		return &lockcmd.RevokeToken{Principal: principal, Groups: groups, ID: id}
 	}
-	c := &locktable.SetPolicy{Principal: principal, Groups: groups, Policy: permissivePolicy}
+	c := &lockcmd.SetPolicy{Principal: principal, Groups: groups, Policy: permissivePolicy}
 	if g.chance(45) {
 		c.Policy.Roles = g.roles()
 	}

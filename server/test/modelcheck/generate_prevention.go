@@ -3,14 +3,14 @@ package modelcheck
 import (
 	"fmt"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // declare makes an acquire part of one of a few jobs. It occasionally contradicts the declaration (HF-29.5).
-func (g *generator) declare(a *locktable.Acquire) {
+func (g *generator) declare(a *lockcmd.Acquire) {
 	i := g.IntN(len(g.declarations))
 	if g.declarations[i] == nil || g.chance(2) {
-		g.declarations[i] = &locktable.Declaration{ID: fmt.Sprint("d", i), Claims: g.pickClaims(6)}
+		g.declarations[i] = &lockcmd.Declaration{ID: fmt.Sprint("d", i), Claims: g.pickClaims(6)}
 	}
 	a.Declaration = g.declarations[i]
 	if g.chance(80) {

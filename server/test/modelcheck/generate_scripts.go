@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // addScript queues a command sequence that independent random choices would rarely produce.
@@ -45,7 +45,7 @@ func (g *generator) nestedHolds() {
 	if len(owners) == 0 {
 		return
 	}
-	root, busy := locktable.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)}, locktable.Claim{Name: g.scriptLockName(1), Mode: locktable.X}
+	root, busy := lockcmd.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)}, lockcmd.Claim{Name: g.scriptLockName(1), Mode: lockcmd.X}
 	g.enqueue(g.scriptAcquire(owners[0], 0, root), g.scriptAcquire(owners[1], 0, busy))
 	g.sequel = func() {
 		i := slices.IndexFunc(g.grants, func(h knownGrant) bool { return h.names[0] == root.Name })
@@ -53,20 +53,20 @@ func (g *generator) nestedHolds() {
 			return
 		}
 		held := g.grants[i]
-		acquire := func(key string, claims ...locktable.Claim) *locktable.Acquire {
-			a := g.scriptAcquire(lockOwner{held.client, key}, 60_000, claims...).(*locktable.Acquire)
-			a.Parents = []locktable.GrantRef{{Grant: held.id}}
+		acquire := func(key string, claims ...lockcmd.Claim) *lockcmd.Acquire {
+			a := g.scriptAcquire(lockOwner{held.client, key}, 60_000, claims...).(*lockcmd.Acquire)
+			a.Parents = []lockcmd.GrantRef{{Grant: held.id}}
 			return a
 		}
-		child := acquire("child", locktable.Claim{Name: root.Name + "/child", Mode: locktable.X})
+		child := acquire("child", lockcmd.Claim{Name: root.Name + "/child", Mode: lockcmd.X})
 		child.MinHold, child.MaxHold, child.LockDelay = 5_000, 1, pick(g, delays)
-		enclosed := acquire("enclosed", locktable.Claim{Name: root.Name, Mode: pick(g, []locktable.Mode{locktable.IS, root.Mode})}, busy)
+		enclosed := acquire("enclosed", lockcmd.Claim{Name: root.Name, Mode: pick(g, []lockcmd.Mode{lockcmd.IS, root.Mode})}, busy)
 		enclosed.Parents, enclosed.Enclosing = nil, enclosed.Parents
 		upgrade := g.convert(held.client, held)
-		upgrade.Name, upgrade.Mode, upgrade.WaitLimit = root.Name, locktable.X, 60_000
-		g.enqueue(g.shuffled([]locktable.Command{
+		upgrade.Name, upgrade.Mode, upgrade.WaitLimit = root.Name, lockcmd.X, 60_000
+		g.enqueue(g.shuffled([]lockcmd.Command{
 			child, enclosed, g.saveForRetry(held.client, upgrade),
-			acquire("again", root), acquire("other", locktable.Claim{Name: root.Name, Mode: pick(g, modes)}),
+			acquire("again", root), acquire("other", lockcmd.Claim{Name: root.Name, Mode: pick(g, modes)}),
 		})...)
 	}
 }
@@ -95,12 +95,12 @@ func (g *generator) owners(n int) (out []lockOwner) {
 	return out
 }
 
-func (g *generator) scriptAcquire(owner lockOwner, wait locktable.Millis, claims ...locktable.Claim) locktable.Command {
+func (g *generator) scriptAcquire(owner lockOwner, wait lockcmd.Millis, claims ...lockcmd.Claim) lockcmd.Command {
 	owner.client.next++
-	a := &locktable.Acquire{Owner: owner.key, Claims: claims, WaitLimit: wait, Priority: pick(g, priorities),
-		Caller: locktable.Caller{Principal: owner.client.principal, Session: owner.client.id, Request: owner.client.next}}
+	a := &lockcmd.Acquire{Owner: owner.key, Claims: claims, WaitLimit: wait, Priority: pick(g, priorities),
+		Caller: lockcmd.Caller{Principal: owner.client.principal, Session: owner.client.id, Request: owner.client.next}}
 	if g.chance(15) {
-		a.OnDeadlock = locktable.ReleaseOwner
+		a.OnDeadlock = lockcmd.ReleaseOwner
 	}
 	if g.chance(10) {
 		a.LockDelay = 100
@@ -116,8 +116,8 @@ func (g *generator) scriptLockName(i int) string {
 }
 
 // enqueue appends commands to the script, split randomly into batches.
-func (g *generator) enqueue(commands ...locktable.Command) {
-	var batch []locktable.Command
+func (g *generator) enqueue(commands ...lockcmd.Command) {
+	var batch []lockcmd.Command
 	for _, c := range commands {
 		if c == nil {
 			continue
@@ -132,7 +132,7 @@ func (g *generator) enqueue(commands ...locktable.Command) {
 	}
 }
 
-func (g *generator) shuffled(commands []locktable.Command) []locktable.Command {
+func (g *generator) shuffled(commands []lockcmd.Command) []lockcmd.Command {
 	for i := len(commands) - 1; i > 0; i-- {
 		j := g.IntN(i + 1)
 		commands[i], commands[j] = commands[j], commands[i]
@@ -146,12 +146,12 @@ func (g *generator) holderCycle(n int) {
 	if len(owners) < n {
 		return
 	}
-	var first, second []locktable.Command
+	var first, second []lockcmd.Command
 	for i, o := range owners {
-		first = append(first, g.scriptAcquire(o, 0, locktable.Claim{Name: g.scriptLockName(i), Mode: locktable.X}))
-		wanted := []locktable.Claim{{Name: g.scriptLockName((i + 1) % n), Mode: pick(g, modes)}}
+		first = append(first, g.scriptAcquire(o, 0, lockcmd.Claim{Name: g.scriptLockName(i), Mode: lockcmd.X}))
+		wanted := []lockcmd.Claim{{Name: g.scriptLockName((i + 1) % n), Mode: pick(g, modes)}}
 		if g.chance(20) {
-			wanted = append(wanted, locktable.Claim{Name: g.scriptLockName(100 + g.IntN(3)), Mode: pick(g, modes)})
+			wanted = append(wanted, lockcmd.Claim{Name: g.scriptLockName(100 + g.IntN(3)), Mode: pick(g, modes)})
 		}
 		second = append(second, g.scriptAcquire(o, 60_000, wanted...))
 	}
@@ -171,15 +171,15 @@ func (g *generator) queueCycle() {
 	if len(owners) < n+2 {
 		return
 	}
-	var first, second []locktable.Command
+	var first, second []lockcmd.Command
 	for i, o := range owners[:n] {
-		first = append(first, g.scriptAcquire(o, 0, locktable.Claim{Name: g.scriptLockName(i), Mode: pick(g, modes)}))
+		first = append(first, g.scriptAcquire(o, 0, lockcmd.Claim{Name: g.scriptLockName(i), Mode: pick(g, modes)}))
 	}
 	for range n + 2 {
 		o := pick(g, owners)
-		claims := []locktable.Claim{{Name: g.scriptLockName(g.IntN(n)), Mode: pick(g, modes)}}
+		claims := []lockcmd.Claim{{Name: g.scriptLockName(g.IntN(n)), Mode: pick(g, modes)}}
 		if other := g.scriptLockName(g.IntN(n)); g.chance(60) && other != claims[0].Name {
-			claims = append(claims, locktable.Claim{Name: other, Mode: pick(g, modes)})
+			claims = append(claims, lockcmd.Claim{Name: other, Mode: pick(g, modes)})
 		}
 		second = append(second, g.scriptAcquire(o, 60_000, claims...))
 	}
@@ -190,9 +190,9 @@ func (g *generator) queueCycle() {
 // competingUpgrades makes two or three holders of a shared lock request another mode.
 func (g *generator) competingUpgrades() {
 	owners := g.owners(2 + g.IntN(2))
-	var acquires, converts []locktable.Command
+	var acquires, converts []lockcmd.Command
 	for _, o := range owners {
-		acquires = append(acquires, g.scriptAcquire(o, 0, locktable.Claim{Name: g.scriptLockName(0), Mode: locktable.S}))
+		acquires = append(acquires, g.scriptAcquire(o, 0, lockcmd.Claim{Name: g.scriptLockName(0), Mode: lockcmd.S}))
 	}
 	for _, h := range g.grants {
 		if g.chance(50) {
@@ -200,7 +200,7 @@ func (g *generator) competingUpgrades() {
 		}
 	}
 	for _, o := range owners {
-		converts = append(converts, g.scriptAcquire(o, 60_000, locktable.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)}))
+		converts = append(converts, g.scriptAcquire(o, 60_000, lockcmd.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)}))
 	}
 	g.enqueue(acquires...)
 	g.enqueue(converts...)
@@ -209,14 +209,14 @@ func (g *generator) competingUpgrades() {
 // massExpiry makes many waits and grants expire in a single advance of cluster time.
 func (g *generator) massExpiry() {
 	owners := g.owners(8)
-	var all []locktable.Command
+	var all []lockcmd.Command
 	for i, o := range owners {
-		all = append(all, g.scriptAcquire(o, 0, locktable.Claim{Name: g.scriptLockName(i % 3), Mode: pick(g, modes)}))
-		all = append(all, g.scriptAcquire(o, pick(g, []locktable.Millis{50, 60_000}),
-			locktable.Claim{Name: g.scriptLockName((i + 1) % 3), Mode: pick(g, modes)}))
+		all = append(all, g.scriptAcquire(o, 0, lockcmd.Claim{Name: g.scriptLockName(i % 3), Mode: pick(g, modes)}))
+		all = append(all, g.scriptAcquire(o, pick(g, []lockcmd.Millis{50, 60_000}),
+			lockcmd.Claim{Name: g.scriptLockName((i + 1) % 3), Mode: pick(g, modes)}))
 	}
 	g.enqueue(all...)
-	g.now += pick(g, []locktable.Millis{0, 0, 900, 1_900})
+	g.now += pick(g, []lockcmd.Millis{0, 0, 900, 1_900})
 }
 
 // overtake sends high-priority requests past a waiter, to exercise the pass limit.
@@ -225,12 +225,12 @@ func (g *generator) overtake() {
 	if len(owners) < 3 {
 		return
 	}
-	shared := locktable.Claim{Name: g.scriptLockName(0), Mode: locktable.S}
-	all := []locktable.Command{g.scriptAcquire(owners[0], 0, shared),
-		g.scriptAcquire(owners[1], 60_000, locktable.Claim{Name: g.scriptLockName(0), Mode: locktable.X})}
+	shared := lockcmd.Claim{Name: g.scriptLockName(0), Mode: lockcmd.S}
+	all := []lockcmd.Command{g.scriptAcquire(owners[0], 0, shared),
+		g.scriptAcquire(owners[1], 60_000, lockcmd.Claim{Name: g.scriptLockName(0), Mode: lockcmd.X})}
 	for range 3 + g.IntN(4) {
-		c := g.scriptAcquire(owners[2+g.IntN(len(owners)-2)], pick(g, waits), locktable.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)})
-		a := *c.(*locktable.Acquire) // copy, so that the command saved for retries is unchanged
+		c := g.scriptAcquire(owners[2+g.IntN(len(owners)-2)], pick(g, waits), lockcmd.Claim{Name: g.scriptLockName(0), Mode: pick(g, modes)})
+		a := *c.(*lockcmd.Acquire) // copy, so that the command saved for retries is unchanged
 		a.Priority = int32(50 + g.IntN(3))
 		a.Owner = fmt.Sprint("o", g.IntN(5))
 		all = append(all, &a)
@@ -241,28 +241,28 @@ func (g *generator) overtake() {
 // manyBlockers gives a lock more holders and waiters than a result can list.
 func (g *generator) manyBlockers() {
 	owners := g.owners(24)
-	var all []locktable.Command
-	mode := pick(g, []locktable.Mode{locktable.S, locktable.IX, locktable.IS})
+	var all []lockcmd.Command
+	mode := pick(g, []lockcmd.Mode{lockcmd.S, lockcmd.IX, lockcmd.IS})
 	for i, o := range owners {
 		if i > 10 && g.chance(50) {
 			mode = pick(g, modes)
 		}
-		all = append(all, g.scriptAcquire(o, pick(g, waits), locktable.Claim{Name: g.scriptLockName(0), Mode: mode}))
+		all = append(all, g.scriptAcquire(o, pick(g, waits), lockcmd.Claim{Name: g.scriptLockName(0), Mode: mode}))
 	}
 	g.enqueue(all...)
 }
 
 // overlappingConversions converts a grant while an earlier conversion is still waiting.
 func (g *generator) overlappingConversions() {
-	var all []locktable.Command
+	var all []lockcmd.Command
 	for _, o := range g.owners(2) {
-		all = append(all, g.scriptAcquire(o, 0, locktable.Claim{Name: pick(g, g.hot), Mode: locktable.S}))
+		all = append(all, g.scriptAcquire(o, 0, lockcmd.Claim{Name: pick(g, g.hot), Mode: lockcmd.S}))
 	}
 	for range 4 {
 		if grant, owner := g.pickGrant(g.pickClient()); owner != nil {
 			for range 3 {
 				v := g.convert(owner, grant)
-				v.Mode, v.WaitLimit = pick(g, []locktable.Mode{locktable.X, locktable.SIX}), 60_000
+				v.Mode, v.WaitLimit = pick(g, []lockcmd.Mode{lockcmd.X, lockcmd.SIX}), 60_000
 				all = append(all, g.saveForRetry(owner, v))
 			}
 		}
@@ -276,6 +276,6 @@ func (g *generator) cancelBeforeAcquire() {
 	if c == nil {
 		return
 	}
-	cancel := &locktable.Cancel{Caller: locktable.Caller{Principal: c.principal, Session: c.id, Request: c.next + 1}}
+	cancel := &lockcmd.Cancel{Caller: lockcmd.Caller{Principal: c.principal, Session: c.id, Request: c.next + 1}}
 	g.enqueue(cancel, g.saveForRetry(c, g.acquire(c)), cancel, g.retry(c))
 }

@@ -9,19 +9,20 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // moves is the generator's state for the commands of HF-30.
 type moves struct {
 	percent    int // of all commands
-	guard      locktable.IncarnationGuard
+	guard      lockcmd.IncarnationGuard
 	generation uint64
 	namespace  string
-	remaining  []locktable.PlacementState // of the current move
+	remaining  []lockcmd.PlacementState // of the current move
 }
 
 // move generates the next step of a move, which always ends with the namespace in service again.
-func (g *generator) move() locktable.Command {
+func (g *generator) move() lockcmd.Command {
 	m := &g.moves
 	guard, floor := m.guard, uint64(g.IntN(500))
 	if g.chance(5) {
@@ -30,44 +31,44 @@ func (g *generator) move() locktable.Command {
 	switch n := g.IntN(100); {
 	case m.generation == 0 || n < 3:
 		m.generation++
-		return &locktable.EnableSharding{Name: "east", IsDirectory: g.chance(90)}
+		return &lockcmd.EnableSharding{Name: "east", IsDirectory: g.chance(90)}
 	case n < 6:
-		return &locktable.AttachDirectory{Guard: guard, DirectoryID: "d", DirectoryEpoch: uint32(g.IntN(3))}
+		return &lockcmd.AttachDirectory{Guard: guard, DirectoryID: "d", DirectoryEpoch: uint32(g.IntN(3))}
 	case n < 15:
-		return &locktable.Reconcile{Guard: guard, TokenFloor: floor}
+		return &lockcmd.Reconcile{Guard: guard, TokenFloor: floor}
 	case len(m.remaining) == 0:
 		m.namespace = pick(g, []string{"default", "default", "other"})
-		for state := locktable.Draining; state <= locktable.Away; state++ {
+		for state := lockcmd.Draining; state <= lockcmd.Away; state++ {
 			if g.chance(90 - 12*int(state)) {
 				m.remaining = append(m.remaining, state)
 			}
 		}
-		m.remaining = append(m.remaining, locktable.Serving)
+		m.remaining = append(m.remaining, lockcmd.Serving)
 	}
-	p := locktable.Placement{Namespace: m.namespace, Generation: m.generation, State: m.remaining[0]}
+	p := lockcmd.Placement{Namespace: m.namespace, Generation: m.generation, State: m.remaining[0]}
 	if g.chance(10) { // delayed
 		p.Generation--
 	} else {
 		m.remaining = m.remaining[1:]
-		if p.State == locktable.Serving {
+		if p.State == lockcmd.Serving {
 			m.generation++
 			p.Generation++
 		}
 	}
-	return &locktable.SetPlacement{Guard: guard, Placement: p, TokenFloor: floor}
+	return &lockcmd.SetPlacement{Guard: guard, Placement: p, TokenFloor: floor}
 }
 
 // observe follows the table's guard.
-func (m *moves) observe(command locktable.Command, outcome locktable.Outcome) {
-	if c, ok := command.(*locktable.Recover); ok && outcome == locktable.Done {
+func (m *moves) observe(command lockcmd.Command, outcome lockcmd.Outcome) {
+	if c, ok := command.(*lockcmd.Recover); ok && outcome == lockcmd.Done {
 		m.guard.Epoch = c.Epoch
 	}
-	if c, ok := command.(*locktable.AttachDirectory); ok && outcome == locktable.Done {
+	if c, ok := command.(*lockcmd.AttachDirectory); ok && outcome == lockcmd.Done {
 		m.guard.DirectoryID, m.guard.DirectoryEpoch = c.DirectoryID, c.DirectoryEpoch
 	}
 }
 
-func guardedCommand(kind string, f locktable.IncarnationGuard, floor uint64) model.Command {
+func guardedCommand(kind string, f lockcmd.IncarnationGuard, floor uint64) model.Command {
 	return model.Command{Kind: kind, Sharding: &model.ShardingArguments{
 		Epoch: f.Epoch, Directory: model.Incarnation{ID: f.DirectoryID, Epoch: f.DirectoryEpoch}, TokenFloor: int64(floor),
 	}}
@@ -86,16 +87,16 @@ func dumpPlacements(b *strings.Builder, m *model.Table) {
 // (HF-30.7).
 func checkExport(source *locktable.Table) error {
 	const namespace = "default"
-	commands := []locktable.Command{&locktable.EnableSharding{Name: "west"}}
+	commands := []lockcmd.Command{&lockcmd.EnableSharding{Name: "west"}}
 	for page := source.ExportTombstones(namespace, 0, 100); page.Data != nil; page = source.ExportTombstones(namespace, page.Last, 100) {
-		commands = append(commands, &locktable.ImportTombstones{Namespace: namespace, Generation: 1, Index: uint32(len(commands) - 1), Page: page.Data})
+		commands = append(commands, &lockcmd.ImportTombstones{Namespace: namespace, Generation: 1, Index: uint32(len(commands) - 1), Page: page.Data})
 	}
-	commands = append(commands, &locktable.SetPlacement{
-		Placement: locktable.Placement{Namespace: namespace, Generation: 1}, Settings: source.ExportSettings(namespace),
+	commands = append(commands, &lockcmd.SetPlacement{
+		Placement: lockcmd.Placement{Namespace: namespace, Generation: 1}, Settings: source.ExportSettings(namespace),
 	})
 	target := locktable.New()
-	for _, result := range target.Apply(locktable.Batch{Index: 1, Version: 1, Commands: commands}).Results {
-		if result.Outcome != locktable.Done {
+	for _, result := range target.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: commands}).Results {
+		if result.Outcome != lockcmd.Done {
 			return fmt.Errorf("the import was refused: %w", result.Err)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -85,13 +85,13 @@ func (r *records) openHistory() {
 }
 
 // diffRecords passes an applied batch to the node's consumers, and checks some of their answers.
-func (p *pair) diffRecords(b locktable.Batch, fx locktable.Effects, commands []model.Command, want model.Effects) string {
+func (p *pair) diffRecords(b lockcmd.Batch, fx lockcmd.Effects, commands []model.Command, want model.Effects) string {
 	r := &p.records
 	if r.dir == "" {
 		r.replaceNode()
 		r.awayUntil = map[string]time.Time{}
 	}
-	r.now = time.Unix(locktable.EpochOrigin, 0).Add(time.Duration(fx.Time)*time.Millisecond + time.Duration(b.Index)*time.Microsecond)
+	r.now = time.Unix(lockcmd.EpochOrigin, 0).Add(time.Duration(fx.Time)*time.Millisecond + time.Duration(b.Index)*time.Microsecond)
 	recovered := r.observe(p.model, commands, want)
 	if difference := r.diffOpenIntervals(p.model); difference != "" {
 		return difference

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // coverage counts the cases that the scenarios exercised.
@@ -33,7 +33,7 @@ func newCoverage() *coverage {
 }
 
 // add counts a batch. situations has those of its commands, judged by the state before the batch.
-func (cov *coverage) add(b locktable.Batch, situations []situation, fx locktable.Effects) {
+func (cov *coverage) add(b lockcmd.Batch, situations []situation, fx lockcmd.Effects) {
 	cov.batches++
 	cov.commands += len(b.Commands)
 	if b.Index%restoreEvery == 0 {
@@ -42,27 +42,27 @@ func (cov *coverage) add(b locktable.Batch, situations []situation, fx locktable
 	if fx.Backlog {
 		cov.backlogs++
 	}
-	waited := map[locktable.Index]bool{}
+	waited := map[lockcmd.Index]bool{}
 	for _, e := range fx.Events {
 		switch e.Kind {
-		case locktable.EventQueued:
+		case lockcmd.EventQueued:
 			waited[e.Arrival] = true
 			cov.arrivals++
 			cov.contended++
-			cov.outcomes[outcomes[locktable.Queued]]++
-		case locktable.EventGranted, locktable.EventConverted:
+			cov.outcomes[outcomes[lockcmd.Queued]]++
+		case lockcmd.EventGranted, lockcmd.EventConverted:
 			cov.arrivals++
-		case locktable.EventOutcome:
+		case lockcmd.EventOutcome:
 			cov.outcomes[outcomes[e.Outcome]]++
-			if e.Outcome == locktable.Revoked && e.Ended == locktable.NotEnded {
+			if e.Outcome == lockcmd.Revoked && e.Ended == lockcmd.NotEnded {
 				cov.ends[accessWithdrawn]++
 			}
-		case locktable.EventGrantEnded:
+		case lockcmd.EventGrantEnded:
 			cov.ends["grant "+reasons[e.Ended]]++
-		case locktable.EventSessionEnded:
+		case lockcmd.EventSessionEnded:
 			cov.ends["session "+reasons[e.Ended]]++
-		case locktable.EventDeadlock:
-			if e.Victim == (locktable.Index{}) {
+		case lockcmd.EventDeadlock:
+			if e.Victim == (lockcmd.Index{}) {
 				cov.reordered[len(e.Cycle)]++
 			} else {
 				cov.victims[len(e.Cycle)]++
@@ -70,21 +70,21 @@ func (cov *coverage) add(b locktable.Batch, situations []situation, fx locktable
 		}
 	}
 	for i, r := range fx.Results {
-		cov.kinds[strings.TrimPrefix(fmt.Sprintf("%T", b.Commands[i]), "*locktable.")]++
-		if r.Rejection != locktable.NoRejection {
+		cov.kinds[strings.TrimPrefix(fmt.Sprintf("%T", b.Commands[i]), "*lockcmd.")]++
+		if r.Rejection != lockcmd.NoRejection {
 			cov.rejections[rejections[r.Rejection]]++
 		}
-		if r.Outcome != locktable.Rejected && r.First == 0 {
+		if r.Outcome != lockcmd.Rejected && r.First == 0 {
 			cov.situations[situations[i]]++
 		}
-		if q := r.Quota; q.Resource != locktable.NoResource {
+		if q := r.Quota; q.Resource != lockcmd.NoResource {
 			cov.rejections[fmt.Sprint(q.Scope, q.Resource)]++
 		}
-		if locktable.IsRefusal(b.Commands[i], &r) && r.First == 0 {
+		if lockcmd.IsRefusal(b.Commands[i], &r) && r.First == 0 {
 			cov.arrivals++
 			cov.contended++
 		}
-		if !waited[r.At] && r.Outcome != locktable.Queued {
+		if !waited[r.At] && r.Outcome != lockcmd.Queued {
 			cov.outcomes[outcomes[r.Outcome]]++
 		}
 	}
@@ -192,8 +192,8 @@ func sortedKeys[K int | string](m map[K]int) (keys []K) {
 // failure is a scenario in which the table and the model disagree.
 type failure struct {
 	seed       uint64
-	tuning     locktable.Tuning
-	batches    []locktable.Batch
+	tuning     lockcmd.Tuning
+	batches    []lockcmd.Batch
 	difference string
 }
 
@@ -202,8 +202,8 @@ const batchesPerScenario = 70
 
 // randomTuning usually lowers the limits of HF-2.3, HF-2.3a, HF-4.6 and HF-7.2 so that a short
 // scenario can reach them.
-func randomTuning(c chooser) locktable.Tuning {
-	return locktable.Tuning{
+func randomTuning(c chooser) lockcmd.Tuning {
+	return lockcmd.Tuning{
 		BatchWork:        pick(&generator{chooser: c}, []int{1, 2, 3, 5, 8, 1024, 1024}),
 		PassLimit:        pick(&generator{chooser: c}, []int{1, 2, 3, 3, 5, 64}),
 		DedupEntries:     pick(&generator{chooser: c}, []int{2, 4, 10, 1024}),
@@ -224,7 +224,7 @@ func runScenario(c chooser, length int, seed uint64, cov *coverage) *failure {
 	g, p := newGenerator(c), newPair(tuning)
 	defer p.records.close()
 	cov.scenarios++
-	var batches []locktable.Batch
+	var batches []lockcmd.Batch
 	for range length {
 		b := g.batch()
 		batches = append(batches, b)

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // replay applies batches to a fresh pair and returns the position and description of the first
 // difference. The description is empty if there is none.
-func replay(tuning locktable.Tuning, batches []locktable.Batch) (int, string) {
+func replay(tuning lockcmd.Tuning, batches []lockcmd.Batch) (int, string) {
 	p := newPair(tuning)
 	defer p.records.close()
 	for i, b := range batches {
@@ -23,7 +23,7 @@ func replay(tuning locktable.Tuning, batches []locktable.Batch) (int, string) {
 
 // shrink minimizes a failure by removing batches, commands and options while it still reproduces.
 func (f *failure) shrink() {
-	try := func(batches []locktable.Batch) bool {
+	try := func(batches []lockcmd.Batch) bool {
 		at, difference := replay(f.tuning, batches)
 		if difference == "" {
 			return false
@@ -58,21 +58,21 @@ func (f *failure) shrink() {
 }
 
 // simplify tries to remove each claim and option of command j in batch i, if it is an acquire.
-func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
-	tryCommand := func(c locktable.Command) bool {
+func (f *failure) simplify(i, j int, try func([]lockcmd.Batch) bool) {
+	tryCommand := func(c lockcmd.Command) bool {
 		batches := slices.Clone(f.batches)
 		batches[i].Commands = slices.Clone(batches[i].Commands)
 		batches[i].Commands[j] = c
 		return try(batches)
 	}
-	current := func() (locktable.Acquire, bool) { // returns a copy
+	current := func() (lockcmd.Acquire, bool) { // returns a copy
 		if i >= len(f.batches) || j >= len(f.batches[i].Commands) {
-			return locktable.Acquire{}, false
+			return lockcmd.Acquire{}, false
 		}
-		if a, ok := f.batches[i].Commands[j].(*locktable.Acquire); ok {
+		if a, ok := f.batches[i].Commands[j].(*lockcmd.Acquire); ok {
 			return *a, true
 		}
-		return locktable.Acquire{}, false
+		return lockcmd.Acquire{}, false
 	}
 	for k := 0; ; k++ {
 		a, ok := current()
@@ -84,18 +84,18 @@ func (f *failure) simplify(i, j int, try func([]locktable.Batch) bool) {
 			k--
 		}
 	}
-	for _, change := range []func(*locktable.Acquire){
-		func(a *locktable.Acquire) { a.Enclosing = nil },
-		func(a *locktable.Acquire) { a.Parents = nil },
-		func(a *locktable.Acquire) { a.Lease = 0 },
-		func(a *locktable.Acquire) { a.MaxHold = 0 },
-		func(a *locktable.Acquire) { a.LockDelay = 0 },
-		func(a *locktable.Acquire) { a.Priority = 0 },
-		func(a *locktable.Acquire) { a.OnDeadlock = locktable.AbortWait },
-		func(a *locktable.Acquire) { a.NoReentry = false },
-		func(a *locktable.Acquire) { a.Request = 0 },
-		func(a *locktable.Acquire) { a.Acked = 0 },
-		func(a *locktable.Acquire) { a.Owner = "" },
+	for _, change := range []func(*lockcmd.Acquire){
+		func(a *lockcmd.Acquire) { a.Enclosing = nil },
+		func(a *lockcmd.Acquire) { a.Parents = nil },
+		func(a *lockcmd.Acquire) { a.Lease = 0 },
+		func(a *lockcmd.Acquire) { a.MaxHold = 0 },
+		func(a *lockcmd.Acquire) { a.LockDelay = 0 },
+		func(a *lockcmd.Acquire) { a.Priority = 0 },
+		func(a *lockcmd.Acquire) { a.OnDeadlock = lockcmd.AbortWait },
+		func(a *lockcmd.Acquire) { a.NoReentry = false },
+		func(a *lockcmd.Acquire) { a.Request = 0 },
+		func(a *lockcmd.Acquire) { a.Acked = 0 },
+		func(a *lockcmd.Acquire) { a.Owner = "" },
 	} {
 		if a, ok := current(); ok {
 			b := a
@@ -140,7 +140,7 @@ func (f *failure) String() string {
 }
 
 // formatCommand formats a command on one line, omitting zero fields.
-func formatCommand(c locktable.Command) string {
+func formatCommand(c lockcmd.Command) string {
 	text := fmt.Sprintf("%+v", c)
 	var kept []string
 	for _, word := range strings.Fields(text) {
@@ -151,10 +151,10 @@ func formatCommand(c locktable.Command) string {
 		}
 		kept = append(kept, word)
 	}
-	return strings.TrimPrefix(fmt.Sprintf("%T ", c), "*locktable.") + strings.Trim(strings.Join(kept, " "), "&{}")
+	return strings.TrimPrefix(fmt.Sprintf("%T ", c), "*lockcmd.") + strings.Trim(strings.Join(kept, " "), "&{}")
 }
 
-func formatResult(r locktable.Result) string {
+func formatResult(r lockcmd.Result) string {
 	text := outcomes[r.Outcome] + " " + rejections[r.Rejection]
 	if r.Session != 0 {
 		text += fmt.Sprintf(" session=%d", r.Session)

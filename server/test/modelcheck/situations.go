@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A situation is the shape of a request together with the condition that it meets. Counting outcomes does not
@@ -50,17 +51,17 @@ func allSituations() (all []situation) {
 
 // situationOf classifies a command before it is applied. It returns the zero value for other commands than
 // acquires and conversions, and for those that are not willing to wait.
-func situationOf(t *locktable.Table, command locktable.Command) situation {
+func situationOf(t *locktable.Table, command lockcmd.Command) situation {
 	var shape, name string
-	var basis locktable.GrantID // the grant that the request builds on
+	var basis lockcmd.GrantID // the grant that the request builds on
 	_, namespace, _ := t.SessionOwner(command.Subject().Session)
-	if c, ok := command.(*locktable.Acquire); ok && c.WaitLimit > 0 {
+	if c, ok := command.(*lockcmd.Acquire); ok && c.WaitLimit > 0 {
 		name = c.Claims[0].Name
 		if c.Session == 0 {
 			namespace = c.Namespace
 		}
 		shape, basis = acquireShape(c, t.Lock(namespace, name).Holders)
-	} else if c, ok := command.(*locktable.Convert); ok && c.WaitLimit > 0 {
+	} else if c, ok := command.(*lockcmd.Convert); ok && c.WaitLimit > 0 {
 		shape, name, basis = convertShape(c, t.ClaimsOf(c.Session, c.Grant)), c.Name, c.Grant
 	}
 	if shape == "" {
@@ -69,7 +70,7 @@ func situationOf(t *locktable.Table, command locktable.Command) situation {
 	switch lock := t.Lock(namespace, name); {
 	case t.GraceRemaining() > 0:
 		return situation{shape, conditionGrace}
-	case t.Placement(namespace).State == locktable.Draining:
+	case t.Placement(namespace).State == lockcmd.Draining:
 		return situation{shape, conditionDraining}
 	case lock.Freeze != nil:
 		return situation{shape, conditionFrozen}
@@ -79,12 +80,12 @@ func situationOf(t *locktable.Table, command locktable.Command) situation {
 	return situation{shape, conditionNone}
 }
 
-func acquireShape(c *locktable.Acquire, holders []locktable.HolderView) (shape string, basis locktable.GrantID) {
+func acquireShape(c *lockcmd.Acquire, holders []locktable.HolderView) (shape string, basis lockcmd.GrantID) {
 	for _, h := range holders {
-		if slices.ContainsFunc(c.Parents, func(p locktable.GrantRef) bool { return p.Grant == h.Grant.ID }) {
+		if slices.ContainsFunc(c.Parents, func(p lockcmd.GrantRef) bool { return p.Grant == h.Grant.ID }) {
 			return shapeNested, h.Grant.ID
 		}
-		if slices.ContainsFunc(c.Enclosing, func(p locktable.GrantRef) bool { return p.Grant == h.Grant.ID }) {
+		if slices.ContainsFunc(c.Enclosing, func(p lockcmd.GrantRef) bool { return p.Grant == h.Grant.ID }) {
 			return shapeEnclosed, h.Grant.ID
 		}
 		if h.Session == c.Session && h.Owner == c.Owner && len(c.Claims) == 1 && slices.Equal(h.Grant.Claims, c.Claims) {
@@ -98,18 +99,18 @@ func acquireShape(c *locktable.Acquire, holders []locktable.HolderView) (shape s
 		return shapeDeclared, 0
 	case c.Claims[0].Take > 0:
 		return shapePermits, 0
-	case slices.ContainsFunc(c.Claims, func(claim locktable.Claim) bool { return impliedMode(c.Claims, claim.Name) != locktable.None }):
+	case slices.ContainsFunc(c.Claims, func(claim lockcmd.Claim) bool { return impliedMode(c.Claims, claim.Name) != lockcmd.None }):
 		return shapeLineage, 0
 	}
 	return shapePlain, 0
 }
 
-func convertShape(c *locktable.Convert, held []locktable.Claim) string {
-	i := slices.IndexFunc(held, func(claim locktable.Claim) bool { return claim.Name == c.Name })
+func convertShape(c *lockcmd.Convert, held []lockcmd.Claim) string {
+	i := slices.IndexFunc(held, func(claim lockcmd.Claim) bool { return claim.Name == c.Name })
 	switch {
 	case i < 0 || held[i].Mode == c.Mode:
 		return ""
-	case c.Mode == locktable.None:
+	case c.Mode == lockcmd.None:
 		return shapeDrop
 	case held[i].Mode.Covers(c.Mode):
 		return shapeDowngrade
@@ -120,7 +121,7 @@ func convertShape(c *locktable.Convert, held []locktable.Claim) string {
 }
 
 // impliedMode returns the mode that claims imply on name because they are below it.
-func impliedMode(claims []locktable.Claim, name string) (mode locktable.Mode) {
+func impliedMode(claims []lockcmd.Claim, name string) (mode lockcmd.Mode) {
 	for _, c := range claims {
 		if strings.HasPrefix(c.Name, name+"/") {
 			mode = mode.Join(c.Mode.Implied())

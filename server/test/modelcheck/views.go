@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // diffViews compares the read API (HF-9.1): a namespace's lock names, one lock, its sessions and
@@ -71,13 +72,13 @@ func lockNames(m *model.Table, namespace string) (names []string) {
 	return names
 }
 
-func modeOn(claims []model.Claim, name string) locktable.Mode {
+func modeOn(claims []model.Claim, name string) lockcmd.Mode {
 	for _, c := range claims {
 		if c.Name == name {
-			return locktable.Mode(c.Mode)
+			return lockcmd.Mode(c.Mode)
 		}
 	}
-	return locktable.None
+	return lockcmd.None
 }
 
 // The table and the model are rendered with the same formats and compared as text.
@@ -93,22 +94,22 @@ func lockInModel(m *model.Table, namespace, name string) string {
 	var b strings.Builder
 	holders, waiters := 0, 0
 	for _, g := range m.Grants {
-		if mode := modeOn(g.Claims, name); g.Session.Namespace == namespace && mode != locktable.None {
+		if mode := modeOn(g.Claims, name); g.Session.Namespace == namespace && mode != lockcmd.None {
 			holders++
-			fmt.Fprintf(&b, holderFormat, g.ID, formatOwner(g.Owner), mode, modeOn(g.Explicit, name) == locktable.None,
+			fmt.Fprintf(&b, holderFormat, g.ID, formatOwner(g.Owner), mode, modeOn(g.Explicit, name) == lockcmd.None,
 				g.Ending != "", g.Since, g.Metadata, metadataOf(g.Session))
 		}
 	}
 	for _, r := range m.Queue {
-		if mode := modeOn(r.Claims, name); r.Session.Namespace == namespace && mode != locktable.None {
+		if mode := modeOn(r.Claims, name); r.Session.Namespace == namespace && mode != lockcmd.None {
 			waiters++
 			converts, explicit := requestedClaims(r)
-			fmt.Fprintf(&b, waiterFormat, locktable.Index(r.Arrival), formatOwner(r.Owner), r.ID, mode, m.Position(r, name),
+			fmt.Fprintf(&b, waiterFormat, lockcmd.Index(r.Arrival), formatOwner(r.Owner), r.ID, mode, m.Position(r, name),
 				r.Command.Priority, r.Since, r.WaitDeadline, r.Command.Metadata, converts, explicit)
 		}
 	}
 	for _, g := range m.Tombstones {
-		if mode := modeOn(g.Claims, name); g.Namespace == namespace && mode != locktable.None {
+		if mode := modeOn(g.Claims, name); g.Namespace == namespace && mode != lockcmd.None {
 			fmt.Fprintf(&b, tombstoneFormat, g.ID, mode, g.Until)
 		}
 	}
@@ -142,7 +143,7 @@ func metadataOf(s *model.Session) string {
 	return s.Metadata
 }
 
-func ownerOf(session locktable.SessionID, key string) string {
+func ownerOf(session lockcmd.SessionID, key string) string {
 	return formatOwner(model.Owner{Session: uint64(session), Key: key})
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/test/modelcheck"
@@ -32,11 +32,11 @@ type client struct {
 
 	mu           sync.Mutex
 	target       *host // presumed leader
-	session      locktable.SessionID
+	session      lockcmd.SessionID
 	opened       int
 	next         uint64
 	pending      []uint64 // request IDs without a final result
-	sent         []locktable.Command
+	sent         []lockcmd.Command
 	stalledUntil time.Time
 }
 
@@ -88,17 +88,17 @@ type worker struct {
 	*client
 	rng         *lockedRand
 	owner       string
-	heldSession locktable.SessionID // the session that the grants in held belong to
-	held        []locktable.GrantID
+	heldSession lockcmd.SessionID // the session that the grants in held belong to
+	held        []lockcmd.GrantID
 }
 
 var (
 	lockNames = []string{"a", "a", "a", "a/b", "a/b", "a/b/d", "a/c", "a/bc", "b", "b", "c"}
-	lockModes = []locktable.Mode{locktable.X, locktable.X, locktable.X, locktable.X, locktable.S, locktable.S,
-		locktable.IX, locktable.IS, locktable.SIX}
-	ttls   = []locktable.Millis{1000, 2000, 5000, 5000, 10000, 10000}
-	waits  = []locktable.Millis{0, 0, 200, 1000, 5000, 5000, 5000}
-	leases = []locktable.Millis{0, 0, 0, 0, 300, 1000, 3000}
+	lockModes = []lockcmd.Mode{lockcmd.X, lockcmd.X, lockcmd.X, lockcmd.X, lockcmd.S, lockcmd.S,
+		lockcmd.IX, lockcmd.IS, lockcmd.SIX}
+	ttls   = []lockcmd.Millis{1000, 2000, 5000, 5000, 10000, 10000}
+	waits  = []lockcmd.Millis{0, 0, 200, 1000, 5000, 5000, 5000}
+	leases = []lockcmd.Millis{0, 0, 0, 0, 300, 1000, 3000}
 )
 
 // step performs one random operation.
@@ -118,9 +118,9 @@ func (w *worker) step() {
 	case n < 72:
 		w.convert()
 	case n < 78:
-		w.execute(&locktable.Renew{Caller: w.caller(), Grant: pick(w.rng, w.held)})
+		w.execute(&lockcmd.Renew{Caller: w.caller(), Grant: pick(w.rng, w.held)})
 	case n < 86:
-		w.call(&locktable.RenewSession{Principal: w.name, Session: session})
+		w.call(&lockcmd.RenewSession{Principal: w.name, Session: session})
 	case n < 90:
 		w.replayOld()
 	case n < 92:
@@ -128,12 +128,12 @@ func (w *worker) step() {
 	case n < 98:
 		w.read()
 	default:
-		w.call(&locktable.CloseSession{Principal: w.name, Session: session, Abandon: w.rng.percent(30)})
+		w.call(&lockcmd.CloseSession{Principal: w.name, Session: session, Abandon: w.rng.percent(30)})
 	}
 }
 
 // ensureSession returns the current session, opening one if needed. It returns 0 on failure.
-func (w *worker) ensureSession() locktable.SessionID {
+func (w *worker) ensureSession() lockcmd.SessionID {
 	w.mu.Lock()
 	session := w.session
 	if session == 0 {
@@ -144,8 +144,8 @@ func (w *worker) ensureSession() locktable.SessionID {
 	if session != 0 {
 		return session
 	}
-	r, ok := w.call(&locktable.OpenSession{Principal: w.name, Groups: clientGroups, Namespace: "default", TTL: pick(w.rng, ttls), Nonce: nonce})
-	if !ok || r.Outcome != locktable.Done {
+	r, ok := w.call(&lockcmd.OpenSession{Principal: w.name, Groups: clientGroups, Namespace: "default", TTL: pick(w.rng, ttls), Nonce: nonce})
+	if !ok || r.Outcome != lockcmd.Done {
 		return 0
 	}
 	w.mu.Lock()
@@ -157,11 +157,11 @@ func (w *worker) ensureSession() locktable.SessionID {
 }
 
 // caller allocates the next request ID. One request in five also acknowledges completed requests.
-func (c *client) caller() locktable.Caller {
+func (c *client) caller() lockcmd.Caller {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.next++
-	caller := locktable.Caller{Principal: c.name, Groups: clientGroups, Session: c.session, Request: c.next}
+	caller := lockcmd.Caller{Principal: c.name, Groups: clientGroups, Session: c.session, Request: c.next}
 	if c.rng.percent(20) {
 		caller.Acked = c.next - 1
 		for _, id := range c.pending {
@@ -173,15 +173,15 @@ func (c *client) caller() locktable.Caller {
 }
 
 func (w *worker) acquire() {
-	a := &locktable.Acquire{Caller: w.caller(), Owner: w.owner, WaitLimit: pick(w.rng, waits), GrantOptions: locktable.GrantOptions{Lease: pick(w.rng, leases)}}
+	a := &lockcmd.Acquire{Caller: w.caller(), Owner: w.owner, WaitLimit: pick(w.rng, waits), GrantOptions: lockcmd.GrantOptions{Lease: pick(w.rng, leases)}}
 	for range 1 + w.rng.intN(2) {
 		name := pick(w.rng, lockNames)
-		if !slices.ContainsFunc(a.Claims, func(c locktable.Claim) bool { return c.Name == name }) {
-			a.Claims = append(a.Claims, locktable.Claim{Name: name, Mode: pick(w.rng, lockModes)})
+		if !slices.ContainsFunc(a.Claims, func(c lockcmd.Claim) bool { return c.Name == name }) {
+			a.Claims = append(a.Claims, lockcmd.Claim{Name: name, Mode: pick(w.rng, lockModes)})
 		}
 	}
 	if w.rng.percent(20) {
-		a.Claims[0] = locktable.Claim{Name: "pool", Mode: locktable.IX, Permits: 3, Take: uint32(1 + w.rng.intN(2))}
+		a.Claims[0] = lockcmd.Claim{Name: "pool", Mode: lockcmd.IX, Permits: 3, Take: uint32(1 + w.rng.intN(2))}
 	}
 	if w.rng.percent(10) {
 		a.Priority = int32(w.rng.intN(3)) - 1
@@ -197,15 +197,15 @@ func (w *worker) acquire() {
 	}
 	a.NotifyContention = w.rng.percent(20)
 	if w.rng.percent(10) {
-		a.OnDeadlock = locktable.ReleaseOwner
+		a.OnDeadlock = lockcmd.ReleaseOwner
 	}
 	if w.rng.percent(15) { // HF-29.5
-		a.Declaration = &locktable.Declaration{ID: fmt.Sprint(a.Session, "/", w.owner), Claims: []locktable.Claim{
-			{Name: "a/b", Mode: locktable.X}, {Name: "b", Mode: locktable.X}, {Name: "c", Mode: locktable.S},
+		a.Declaration = &lockcmd.Declaration{ID: fmt.Sprint(a.Session, "/", w.owner), Claims: []lockcmd.Claim{
+			{Name: "a/b", Mode: lockcmd.X}, {Name: "b", Mode: lockcmd.X}, {Name: "c", Mode: lockcmd.S},
 		}}
-		a.Claims = []locktable.Claim{pick(w.rng, a.Declaration.Claims)}
+		a.Claims = []lockcmd.Claim{pick(w.rng, a.Declaration.Claims)}
 	}
-	if r, ok := w.await(a, a.Caller); ok && r.Outcome == locktable.Granted && !slices.Contains(w.held, r.Grant.ID) {
+	if r, ok := w.await(a, a.Caller); ok && r.Outcome == lockcmd.Granted && !slices.Contains(w.held, r.Grant.ID) {
 		w.held = append(w.held, r.Grant.ID)
 	}
 }
@@ -213,23 +213,23 @@ func (w *worker) acquire() {
 // drain acts as an operator who briefly freezes a name and asks for a release (HF-28.7, HF-28.10).
 func (w *worker) drain() {
 	prefix := pick(w.rng, lockNames)
-	w.call(&locktable.Freeze{Namespace: "default", Prefix: prefix, Reason: "drain"})
+	w.call(&lockcmd.Freeze{Namespace: "default", Prefix: prefix, Reason: "drain"})
 	if len(w.held) > 0 {
-		w.call(&locktable.RequestRelease{Grant: pick(w.rng, w.held), Session: w.heldSession, Reason: "drain"})
+		w.call(&lockcmd.RequestRelease{Grant: pick(w.rng, w.held), Session: w.heldSession, Reason: "drain"})
 	}
-	w.call(&locktable.Thaw{Namespace: "default", Prefix: prefix})
+	w.call(&lockcmd.Thaw{Namespace: "default", Prefix: prefix})
 }
 
 func (w *worker) release() {
 	i := w.rng.intN(len(w.held))
-	r, ok := w.execute(&locktable.Release{Caller: w.caller(), Grant: w.held[i]})
-	if ok && (r.Outcome == locktable.Rejected || r.Grant.Depth == 0) {
+	r, ok := w.execute(&lockcmd.Release{Caller: w.caller(), Grant: w.held[i]})
+	if ok && (r.Outcome == lockcmd.Rejected || r.Grant.Depth == 0) {
 		w.held = slices.Delete(w.held, i, i+1)
 	}
 }
 
 func (w *worker) convert() {
-	c := &locktable.Convert{Caller: w.caller(), Grant: pick(w.rng, w.held), Mode: pick(w.rng, lockModes),
+	c := &lockcmd.Convert{Caller: w.caller(), Grant: pick(w.rng, w.held), Mode: pick(w.rng, lockModes),
 		WaitLimit: pick(w.rng, waits)}
 	if w.rng.percent(30) {
 		c.Name = pick(w.rng, lockNames)
@@ -238,15 +238,15 @@ func (w *worker) convert() {
 }
 
 // await polls a queued request by resending it until it has a final outcome. It may cancel instead.
-func (w *worker) await(command locktable.Command, caller locktable.Caller) (locktable.Result, bool) {
+func (w *worker) await(command lockcmd.Command, caller lockcmd.Caller) (lockcmd.Result, bool) {
 	defer w.complete(caller.Request)
 	for {
 		r, ok := w.call(command)
-		if !ok || r.Outcome != locktable.Queued {
+		if !ok || r.Outcome != lockcmd.Queued {
 			return r, ok
 		}
 		if !w.simpleLocks && w.rng.percent(5) {
-			return w.call(&locktable.Cancel{Caller: locktable.Caller{Principal: caller.Principal, Session: caller.Session,
+			return w.call(&lockcmd.Cancel{Caller: lockcmd.Caller{Principal: caller.Principal, Session: caller.Session,
 				Request: caller.Request}})
 		}
 		if !w.sim.sleep(w.rng.between(20*time.Millisecond, 500*time.Millisecond)) {
@@ -256,7 +256,7 @@ func (w *worker) await(command locktable.Command, caller locktable.Caller) (lock
 }
 
 // execute sends a command that cannot queue and marks its request as complete.
-func (w *worker) execute(command locktable.Command) (locktable.Result, bool) {
+func (w *worker) execute(command lockcmd.Command) (lockcmd.Result, bool) {
 	r, ok := w.call(command)
 	if caller := callerOf(command); caller != nil {
 		w.complete(caller.Request)
@@ -282,7 +282,7 @@ func (c *client) replayOld() {
 
 // call retries a command with the same request ID until it gets a result. It gives up after 20s,
 // except in the simple-lock workload.
-func (c *client) call(command locktable.Command) (r locktable.Result, ok bool) {
+func (c *client) call(command lockcmd.Command) (r lockcmd.Result, ok bool) {
 	c.mu.Lock()
 	c.sent = append(c.sent, command)
 	if len(c.sent) > 30 {
@@ -309,11 +309,11 @@ func (c *client) call(command locktable.Command) (r locktable.Result, ok bool) {
 }
 
 // observe caches the responding host as the leader, and drops the session if it has ended.
-func (c *client) observe(responder *host, r locktable.Result) {
+func (c *client) observe(responder *host, r lockcmd.Result) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.target = responder
-	ended := r.Rejection == locktable.SessionExpired || r.Rejection == locktable.SessionNotFound
+	ended := r.Rejection == lockcmd.SessionExpired || r.Rejection == lockcmd.SessionNotFound
 	if responder != nil && (ended || r.SessionDeadline == 0 && r.Session == c.session) {
 		c.session = 0
 	}
@@ -338,7 +338,7 @@ type response struct {
 }
 
 // attempt sends a command to a host once and records the attempt in the history.
-func (c *client) attempt(command locktable.Command, h *host) (locktable.Result, bool) {
+func (c *client) attempt(command lockcmd.Command, h *host) (lockcmd.Result, bool) {
 	a := check.Attempt{Client: c.name, Call: c.sim.recorder.now(), Command: modelcheck.ToModel(command)}
 	responses := c.send(command, h)
 	var resp *response
@@ -348,7 +348,7 @@ func (c *client) attempt(command locktable.Command, h *host) (locktable.Result, 
 	case <-time.After(c.rng.between(time.Second, 3*time.Second)): // request timeout
 	}
 	a.Return = c.sim.recorder.now()
-	result := locktable.Result{}
+	result := lockcmd.Result{}
 	switch {
 	case resp == nil, errors.Is(resp.err, proposer.ErrOutcomeUnknown):
 	case resp.err != nil:
@@ -363,7 +363,7 @@ func (c *client) attempt(command locktable.Command, h *host) (locktable.Result, 
 
 // send delivers a command and its response over the simulated network. The command may arrive after
 // the client has timed out.
-func (c *client) send(command locktable.Command, h *host) <-chan response {
+func (c *client) send(command lockcmd.Command, h *host) <-chan response {
 	responses := make(chan response, 1)
 	net := c.sim.net
 	c.sim.background.Go(func() {
@@ -415,30 +415,30 @@ func (c *client) read() {
 }
 
 // callerOf returns a command's Caller, or nil if it has none.
-func callerOf(command locktable.Command) *locktable.Caller {
+func callerOf(command lockcmd.Command) *lockcmd.Caller {
 	switch c := command.(type) { //nolint:gochecksumtype // lock operations only
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		return &c.Caller
-	case *locktable.Release:
+	case *lockcmd.Release:
 		return &c.Caller
-	case *locktable.Convert:
+	case *lockcmd.Convert:
 		return &c.Caller
-	case *locktable.Renew:
+	case *lockcmd.Renew:
 		return &c.Caller
-	case *locktable.Cancel:
+	case *lockcmd.Cancel:
 		return &c.Caller
 	}
 	return nil
 }
 
-func sessionOf(command locktable.Command) locktable.SessionID {
+func sessionOf(command lockcmd.Command) lockcmd.SessionID {
 	if caller := callerOf(command); caller != nil {
 		return caller.Session
 	}
 	switch c := command.(type) { //nolint:gochecksumtype // session commands only
-	case *locktable.RenewSession:
+	case *lockcmd.RenewSession:
 		return c.Session
-	case *locktable.CloseSession:
+	case *lockcmd.CloseSession:
 		return c.Session
 	}
 	return 0

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -255,12 +256,12 @@ func (p *process) policy() (current *policy.Policy) {
 var errRefused = errors.New("refused by admission control")
 
 // serve submits a client's command if the leader admits it, like the router (HF-10.10).
-func (p *process) serve(command locktable.Command, timeout time.Duration) (proposer.Response, error) {
+func (p *process) serve(command lockcmd.Command, timeout time.Duration) (proposer.Response, error) {
 	if !p.prop.IsLeader() {
 		return p.submit(command, timeout)
 	}
 	principal, _ := command.Sender()
-	ticket := p.limits.Admit([]locktable.Command{command}, p.load.Begin(principal, 1, 0))
+	ticket := p.limits.Admit([]lockcmd.Command{command}, p.load.Begin(principal, 1, 0))
 	if len(ticket.Admitted) == 0 {
 		return proposer.Response{}, errRefused
 	}
@@ -270,12 +271,12 @@ func (p *process) serve(command locktable.Command, timeout time.Duration) (propo
 }
 
 // submit proposes a command and waits for its result. A nil command submits a read barrier.
-func (p *process) submit(command locktable.Command, timeout time.Duration) (proposer.Response, error) {
+func (p *process) submit(command lockcmd.Command, timeout time.Duration) (proposer.Response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	b := proposer.Batch{}
 	if command != nil {
-		b.Commands = []locktable.Command{command}
+		b.Commands = []lockcmd.Command{command}
 		b.Session = sessionOf(command)
 	}
 	return p.prop.Submit(ctx, b)

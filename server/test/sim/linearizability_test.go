@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/blackbox"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // simpleWorker uses only the operations that the Porcupine model supports. It holds one lock at a
@@ -21,17 +21,17 @@ func (w *simpleWorker) run() {
 }
 
 // step acquires a lock, sometimes reenters it, and releases it after up to 100ms.
-func (w *simpleWorker) step(session locktable.SessionID) {
-	claim := locktable.Claim{Name: pick(w.rng, []string{"p", "q"}),
-		Mode: pick(w.rng, []locktable.Mode{locktable.X, locktable.X, locktable.S})}
+func (w *simpleWorker) step(session lockcmd.SessionID) {
+	claim := lockcmd.Claim{Name: pick(w.rng, []string{"p", "q"}),
+		Mode: pick(w.rng, []lockcmd.Mode{lockcmd.X, lockcmd.X, lockcmd.S})}
 	depth := 1 + w.rng.intN(10)/8
-	var grant locktable.GrantID
+	var grant lockcmd.GrantID
 	held := 0
 	for range depth {
 		caller := w.callerFor(session)
-		a := &locktable.Acquire{Caller: caller, Claims: []locktable.Claim{claim}, WaitLimit: pick(w.rng, []locktable.Millis{0, 1000, 10000})}
+		a := &lockcmd.Acquire{Caller: caller, Claims: []lockcmd.Claim{claim}, WaitLimit: pick(w.rng, []lockcmd.Millis{0, 1000, 10000})}
 		r, ok := w.await(a, caller)
-		if !ok || r.Outcome != locktable.Granted {
+		if !ok || r.Outcome != lockcmd.Granted {
 			break
 		}
 		grant = r.Grant.ID
@@ -39,18 +39,18 @@ func (w *simpleWorker) step(session locktable.SessionID) {
 	}
 	w.sim.sleep(w.rng.between(0, 100*time.Millisecond))
 	for range held {
-		if r, ok := w.call(&locktable.Release{Caller: w.callerFor(session), Grant: grant}); !ok || r.Outcome != locktable.Done {
+		if r, ok := w.call(&lockcmd.Release{Caller: w.callerFor(session), Grant: grant}); !ok || r.Outcome != lockcmd.Done {
 			return
 		}
 	}
 }
 
 // callerFor allocates a request ID for the given session, even if that session has ended.
-func (w *simpleWorker) callerFor(session locktable.SessionID) locktable.Caller {
+func (w *simpleWorker) callerFor(session lockcmd.SessionID) lockcmd.Caller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.next++
-	return locktable.Caller{Principal: w.name, Groups: clientGroups, Session: session, Request: w.next}
+	return lockcmd.Caller{Principal: w.name, Groups: clientGroups, Session: session, Request: w.next}
 }
 
 // Porcupine checks the client history without relying on the log positions reported by the server.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Virtual time has no CPU contention, so a crowd overloads the log instead. Small entries and slow disks
@@ -53,33 +53,33 @@ func (sim *simulation) newCrowdClient() crowdClient {
 }
 
 // open returns a new session, or 0.
-func (c crowdClient) open() locktable.SessionID {
+func (c crowdClient) open() lockcmd.SessionID {
 	c.opened++
-	r, _ := c.call(&locktable.OpenSession{Principal: crowdPrincipal, Groups: clientGroups, Namespace: "default",
+	r, _ := c.call(&lockcmd.OpenSession{Principal: crowdPrincipal, Groups: clientGroups, Namespace: "default",
 		TTL: maxTTL.Milliseconds(), Nonce: fmt.Sprint(c.name, "-", c.opened)})
 	return r.Session
 }
 
-func (c crowdClient) callerFor(session locktable.SessionID) locktable.Caller {
+func (c crowdClient) callerFor(session lockcmd.SessionID) lockcmd.Caller {
 	c.next++
-	return locktable.Caller{Principal: crowdPrincipal, Groups: clientGroups, Session: session, Request: c.next}
+	return lockcmd.Caller{Principal: crowdPrincipal, Groups: clientGroups, Session: session, Request: c.next}
 }
 
 // acquire returns a grant of the client's lock, or 0.
-func (c crowdClient) acquire(session locktable.SessionID) locktable.GrantID {
-	r, _ := c.call(&locktable.Acquire{Caller: c.callerFor(session), Claims: []locktable.Claim{{Name: c.name, Mode: locktable.X}}})
+func (c crowdClient) acquire(session lockcmd.SessionID) lockcmd.GrantID {
+	r, _ := c.call(&lockcmd.Acquire{Caller: c.callerFor(session), Claims: []lockcmd.Claim{{Name: c.name, Mode: lockcmd.X}}})
 	return r.Grant.ID
 }
 
-func (c crowdClient) release(session locktable.SessionID, grant locktable.GrantID) bool {
-	r, _ := c.call(&locktable.Release{Caller: c.callerFor(session), Grant: grant})
-	return r.Outcome == locktable.Done
+func (c crowdClient) release(session lockcmd.SessionID, grant lockcmd.GrantID) bool {
+	r, _ := c.call(&lockcmd.Release{Caller: c.callerFor(session), Grant: grant})
+	return r.Outcome == lockcmd.Done
 }
 
 // cycle acquires and releases the lock until stop is closed. It moves to a new session after a failure, and
 // after one cycle in ten.
 func (c crowdClient) cycle(stop <-chan struct{}) {
-	for session := locktable.SessionID(0); c.sim.sleep(0); {
+	for session := lockcmd.SessionID(0); c.sim.sleep(0); {
 		select {
 		case <-stop:
 			return
@@ -94,9 +94,9 @@ func (c crowdClient) cycle(stop <-chan struct{}) {
 }
 
 // hold renews a session for d, and then releases its grant.
-func (c crowdClient) hold(session locktable.SessionID, grant locktable.GrantID, d time.Duration) {
+func (c crowdClient) hold(session lockcmd.SessionID, grant lockcmd.GrantID, d time.Duration) {
 	for start := time.Now(); time.Since(start) < d && c.sim.sleep(maxTTL/3); {
-		c.call(&locktable.RenewSession{Principal: crowdPrincipal, Groups: clientGroups, Session: session})
+		c.call(&lockcmd.RenewSession{Principal: crowdPrincipal, Groups: clientGroups, Session: session})
 	}
 	if !c.release(session, grant) {
 		c.sim.recorder.fail("bystander %s lost its lock", c.name)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -47,8 +48,8 @@ func withClusterOfSize(t *testing.T, nodes int, config func(*raftnode.Config), t
 	})
 }
 
-func openSession(nonce string) locktable.Command {
-	return &locktable.OpenSession{Namespace: "default", TTL: 60_000, Nonce: nonce}
+func openSession(nonce string) lockcmd.Command {
+	return &lockcmd.OpenSession{Namespace: "default", TTL: 60_000, Nonce: nonce}
 }
 
 // isAppend reports whether an encoded message is an AppendEntries request other than a heartbeat. A

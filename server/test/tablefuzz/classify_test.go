@@ -5,23 +5,24 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // prediction is the result of Classify for a command that is about to be applied (HF-16.4).
 type prediction struct {
 	locktable.Classification
-	command  locktable.Command
+	command  lockcmd.Command
 	access   *policy.Access
-	sessions []*session        // known before the command
-	claims   []locktable.Claim // of the grant that the command names
+	sessions []*session      // known before the command
+	claims   []lockcmd.Claim // of the grant that the command names
 }
 
 // predict classifies the first command of an entry. It returns nil unless a client sent that command and
 // it will meet the table's current state, with no expiry, eviction or backlog work in between.
-func (w *world) predict(proposals []proposal, batch locktable.Batch) *prediction {
+func (w *world) predict(proposals []proposal, batch lockcmd.Batch) *prediction {
 	if len(proposals) == 0 || proposals[0].call == nil || len(proposals[0].commands) == 0 ||
-		w.backlog || batch.Stamp > w.table.Time() || w.tuning.RetainedSessions < locktable.DefaultTuning.RetainedSessions {
+		w.backlog || batch.Stamp > w.table.Time() || w.tuning.RetainedSessions < lockcmd.DefaultTuning.RetainedSessions {
 		return nil
 	}
 	p := &prediction{command: batch.Commands[0], sessions: w.sessions}
@@ -32,9 +33,9 @@ func (w *world) predict(proposals []proposal, batch locktable.Batch) *prediction
 }
 
 // check compares the prediction with what the command did.
-func (p *prediction) check(effects *locktable.Effects) {
+func (p *prediction) check(effects *lockcmd.Effects) {
 	r := &effects.Results[0]
-	if r.Rejection == locktable.Throttled || r.Rejection == locktable.NotServed || r.Rejection == locktable.InvalidVersion {
+	if r.Rejection == lockcmd.Throttled || r.Rejection == lockcmd.NotServed || r.Rejection == lockcmd.InvalidVersion {
 		return // the command was not examined
 	}
 	if want := p.classesOf(r, effects.Events); !slices.Contains(want, p.Class) {
@@ -44,96 +45,96 @@ func (p *prediction) check(effects *locktable.Effects) {
 	if isTenant && r.Namespace != "" && p.Namespace != r.Namespace {
 		failf("Classify charges %s to namespace %q, but the result is %s", describe(p.command), p.Namespace, describe(r))
 	}
-	if _, ok := p.command.(*locktable.Release); ok && p.Class == locktable.ClassCleanup && p.Repeats != int(r.Grant.Depth) {
+	if _, ok := p.command.(*lockcmd.Release); ok && p.Class == locktable.ClassCleanup && p.Repeats != int(r.Grant.Depth) {
 		failf("Classify allows %d further releases, but the result is %s", p.Repeats, describe(r))
 	}
 }
 
 // classesOf derives the acceptable classes from the command's result.
-func (p *prediction) classesOf(r *locktable.Result, events []locktable.Event) []locktable.Class {
+func (p *prediction) classesOf(r *lockcmd.Result, events []lockcmd.Event) []locktable.Class {
 	class := p.classOf(r, events)
 	classes := []locktable.Class{class}
 	// A sender who has lost access pays for whatever has no effect.
-	acquire, isAcquire := p.command.(*locktable.Acquire)
+	acquire, isAcquire := p.command.(*lockcmd.Acquire)
 	lostAccess := !p.access.AllowsAny(policy.Lock, r.Namespace, "") || isAcquire && acquire.DeniedClaim(p.access, r.Namespace).Name != ""
 	if lostAccess && (class == locktable.ClassRedundant || class == locktable.ClassRetry) {
 		classes = append(classes, locktable.ClassDenied)
 	}
 	// A command that acknowledges its own ID is stale, but looks like a retry until it is applied.
-	if r.Rejection == locktable.StaleRequest && acknowledgesItself(p.command) {
+	if r.Rejection == lockcmd.StaleRequest && acknowledgesItself(p.command) {
 		classes = append(classes, locktable.ClassRetry)
 	}
 	// Whatever reuses the ID of a denied request is charged as a denial.
-	if r.Rejection == locktable.RequestIDReused {
+	if r.Rejection == lockcmd.RequestIDReused {
 		classes = append(classes, locktable.ClassDenied)
 	}
 	return classes
 }
 
-func acknowledgesItself(command locktable.Command) bool {
+func acknowledgesItself(command lockcmd.Command) bool {
 	acked := reflect.ValueOf(command).Elem().FieldByName("Acked")
 	return acked.IsValid() && acked.Uint() >= command.Subject().Request
 }
 
-func (p *prediction) classOf(r *locktable.Result, events []locktable.Event) locktable.Class {
-	rejectedAs := func(reasons ...locktable.Rejection) bool { return slices.Contains(reasons, r.Rejection) }
+func (p *prediction) classOf(r *lockcmd.Result, events []lockcmd.Event) locktable.Class {
+	rejectedAs := func(reasons ...lockcmd.Rejection) bool { return slices.Contains(reasons, r.Rejection) }
 	switch p.command.(type) { //nolint:gochecksumtype // the other commands are classified below
-	case *locktable.RecordAction:
+	case *lockcmd.RecordAction:
 		return locktable.ClassAdmin
-	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken, *locktable.EndGrace:
-		return classIf(rejectedAs(locktable.AccessDenied), locktable.ClassDenied, locktable.ClassAdmin)
-	case *locktable.RevokeGrant, *locktable.RevokeSession:
-		return classIf(r.Outcome == locktable.Done, locktable.ClassCleanup, locktable.ClassDenied)
-	case *locktable.Freeze, *locktable.Thaw, *locktable.RequestRelease, *locktable.ClearTombstone:
+	case *lockcmd.SetPolicy, *lockcmd.CreateToken, *lockcmd.RevokeToken, *lockcmd.EndGrace:
+		return classIf(rejectedAs(lockcmd.AccessDenied), locktable.ClassDenied, locktable.ClassAdmin)
+	case *lockcmd.RevokeGrant, *lockcmd.RevokeSession:
+		return classIf(r.Outcome == lockcmd.Done, locktable.ClassCleanup, locktable.ClassDenied)
+	case *lockcmd.Freeze, *lockcmd.Thaw, *lockcmd.RequestRelease, *lockcmd.ClearTombstone:
 		if p.access.AllowsCluster(policy.Admin) {
 			return locktable.ClassAdmin
 		}
-		return classIf(rejectedAs(locktable.AccessDenied, locktable.NotHolder, locktable.NoSuchTombstone), locktable.ClassDenied, locktable.ClassWork)
+		return classIf(rejectedAs(lockcmd.AccessDenied, lockcmd.NotHolder, lockcmd.NoSuchTombstone), locktable.ClassDenied, locktable.ClassWork)
 	}
-	_, isRenew := p.command.(*locktable.Renew)
+	_, isRenew := p.command.(*lockcmd.Renew)
 	inEndedSession := p.command.Subject().Session != 0 && r.SessionDeadline == 0
 	switch {
-	case isRenew && (p.isRetry(r) || rejectedAs(locktable.StaleRequest)):
+	case isRenew && (p.isRetry(r) || rejectedAs(lockcmd.StaleRequest)):
 		return classIf(p.claims != nil, locktable.ClassRenewal, locktable.ClassRedundant) // the request ID does not matter
-	case rejectedAs(locktable.AccessDenied, locktable.PermissionDenied, locktable.SessionNotFound):
+	case rejectedAs(lockcmd.AccessDenied, lockcmd.PermissionDenied, lockcmd.SessionNotFound):
 		return locktable.ClassDenied
 	case p.isRetry(r):
 		return classIf(inEndedSession && r.First != 0, locktable.ClassRedundant, locktable.ClassRetry)
-	case rejectedAs(locktable.SessionExpired, locktable.StaleRequest, locktable.NotHolder):
+	case rejectedAs(lockcmd.SessionExpired, lockcmd.StaleRequest, lockcmd.NotHolder):
 		return locktable.ClassRedundant
 	}
 	switch c := p.command.(type) { //nolint:gochecksumtype // the other commands are work
-	case *locktable.RenewSession, *locktable.Renew:
+	case *lockcmd.RenewSession, *lockcmd.Renew:
 		return locktable.ClassRenewal
-	case *locktable.CloseSession, *locktable.Release:
+	case *lockcmd.CloseSession, *lockcmd.Release:
 		return locktable.ClassCleanup
-	case *locktable.Cancel:
-		endedWait := slices.ContainsFunc(events, func(e locktable.Event) bool { return e.Kind == locktable.EventOutcome && e.At == r.At })
+	case *lockcmd.Cancel:
+		endedWait := slices.ContainsFunc(events, func(e lockcmd.Event) bool { return e.Kind == lockcmd.EventOutcome && e.At == r.At })
 		return classIf(endedWait, locktable.ClassCleanup, locktable.ClassRedundant)
-	case *locktable.Convert:
+	case *lockcmd.Convert:
 		return p.classOfConversion(c, r)
 	}
 	return locktable.ClassWork
 }
 
-func (p *prediction) classOfConversion(c *locktable.Convert, r *locktable.Result) locktable.Class {
-	i := slices.IndexFunc(p.claims, func(held locktable.Claim) bool { return held.Name == c.Name || c.Name == "" && len(p.claims) == 1 })
+func (p *prediction) classOfConversion(c *lockcmd.Convert, r *lockcmd.Result) locktable.Class {
+	i := slices.IndexFunc(p.claims, func(held lockcmd.Claim) bool { return held.Name == c.Name || c.Name == "" && len(p.claims) == 1 })
 	switch {
 	case i < 0:
 		return locktable.ClassRedundant
 	case !p.claims[i].Mode.Covers(c.Mode): // an upgrade is charged even if it is rejected
-		isDenied := r.Outcome == locktable.Rejected && !p.access.Allows(policy.Lock, r.Namespace, p.claims[i].Name)
+		isDenied := r.Outcome == lockcmd.Rejected && !p.access.Allows(policy.Lock, r.Namespace, p.claims[i].Name)
 		return classIf(isDenied, locktable.ClassDenied, locktable.ClassWork)
-	case r.Outcome == locktable.Rejected || p.claims[i].Mode == c.Mode:
+	case r.Outcome == lockcmd.Rejected || p.claims[i].Mode == c.Mode:
 		return locktable.ClassRedundant
 	}
 	return locktable.ClassCleanup
 }
 
 // isRetry reports whether the table recognized the command's request ID or nonce.
-func (p *prediction) isRetry(r *locktable.Result) bool {
+func (p *prediction) isRetry(r *lockcmd.Result) bool {
 	foundByNonce := p.command.Subject().Session == 0 && slices.ContainsFunc(p.sessions, func(s *session) bool { return s.id == r.Session })
-	return foundByNonce || r.First != 0 || r.Rejection == locktable.RequestIDReused || r.Outcome == locktable.Queued && r.Arrival != r.At
+	return foundByNonce || r.First != 0 || r.Rejection == lockcmd.RequestIDReused || r.Outcome == lockcmd.Queued && r.Arrival != r.At
 }
 
 func classIf(condition bool, then, otherwise locktable.Class) locktable.Class {

@@ -10,7 +10,7 @@ import (
 
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 
@@ -52,7 +52,7 @@ func (list checklist) add(call *peerv1.Call, a protoconv.Applied) {
 	command := reflect.ValueOf(a.Command).Elem()
 	name := command.Type().Name()
 	list.expectType(name, command.Type())
-	if a.Outcome == locktable.Rejected {
+	if a.Outcome == lockcmd.Rejected {
 		return
 	}
 	list["the command "+name] = true

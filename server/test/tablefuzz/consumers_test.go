@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/stats"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
@@ -64,7 +65,7 @@ func newConsumers() *consumers {
 
 func (c *consumers) close() { c.history.Close() }
 
-func (c *consumers) applied(sessions []*session, commands []locktable.Command, effects *locktable.Effects) {
+func (c *consumers) applied(sessions []*session, commands []lockcmd.Command, effects *lockcmd.Effects) {
 	// Wall time stops after a minute, because each new bucket of the statistics is expensive.
 	c.now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(min(time.Duration(effects.Time)*time.Millisecond, time.Minute))
 	entry := &journal.Entry{ProposedLocally: true, Appended: c.now, Commands: commands, Effects: *effects}
@@ -89,10 +90,10 @@ func (c *consumers) applied(sessions []*session, commands []locktable.Command, e
 }
 
 // readEvents checks that the watches deliver each lock event, and that all events can be sent.
-func (c *consumers) readEvents(events []locktable.Event) {
+func (c *consumers) readEvents(events []lockcmd.Event) {
 	missing := 0
 	for i := range events {
-		if events[i].Kind != locktable.EventSessionEnded {
+		if events[i].Kind != lockcmd.EventSessionEnded {
 			missing++
 		}
 	}

@@ -10,6 +10,6 @@
 //	F1       an operator freezes team
 //	V        the holder of the newest grant converts its first claim to the next stronger mode, IX
 //
-// Values before the first step lower the fields of locktable.Tuning, in order. script_test.go lists the steps
+// Values before the first step lower the fields of lockcmd.Tuning, in order. script_test.go lists the steps
 // and options.
 package tablefuzz

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // ledger is what the clients know from results and events. It checks that every wait and every grant starts and
@@ -14,35 +15,35 @@ type ledger struct {
 	grants      []*grant
 	endedGrants []*grant
 	waiters     []*waiter
-	lastToken   locktable.Token
+	lastToken   lockcmd.Token
 }
 
 type session struct {
-	id                   locktable.SessionID
+	id                   lockcmd.SessionID
 	principal, namespace string
 	lastRequest          uint64
 	ended                bool
 }
 
 type grant struct {
-	id      locktable.GrantID
+	id      lockcmd.GrantID
 	session *session
 	owner   string
-	token   locktable.Token
-	claims  []locktable.Claim
+	token   lockcmd.Token
+	claims  []lockcmd.Claim
 }
 
 type waiter struct {
-	arrival locktable.Index
+	arrival lockcmd.Index
 	session *session
 	owner   string
 	request uint64
 
-	enclosing []locktable.GrantID // of an acquire; views list only its parents
+	enclosing []lockcmd.GrantID // of an acquire; views list only its parents
 }
 
 // session returns a known session, or else one with the ID 0.
-func (l *ledger) session(id locktable.SessionID) *session {
+func (l *ledger) session(id lockcmd.SessionID) *session {
 	for _, s := range l.sessions {
 		if s.id == id {
 			return s
@@ -51,7 +52,7 @@ func (l *ledger) session(id locktable.SessionID) *session {
 	return &session{principal: alice}
 }
 
-func (l *ledger) noteSession(id locktable.SessionID, principal, namespace string) *session {
+func (l *ledger) noteSession(id lockcmd.SessionID, principal, namespace string) *session {
 	s := l.session(id)
 	if s.id == 0 {
 		s.id, s.principal, s.namespace, s.lastRequest = id, principal, namespace, 1
@@ -60,9 +61,9 @@ func (l *ledger) noteSession(id locktable.SessionID, principal, namespace string
 	return s
 }
 
-func (l *ledger) record(table *locktable.Table, commands []locktable.Command, effects *locktable.Effects) {
+func (l *ledger) record(table *locktable.Table, commands []lockcmd.Command, effects *lockcmd.Effects) {
 	for i, r := range effects.Results {
-		if r.Outcome == locktable.OutcomeNone || (r.Outcome == locktable.Rejected) != (r.Rejection != locktable.NoRejection) {
+		if r.Outcome == lockcmd.OutcomeNone || (r.Outcome == lockcmd.Rejected) != (r.Rejection != lockcmd.NoRejection) {
 			failf("%s has the result %s", describe(commands[i]), describe(r))
 		}
 		if principal, namespace, known := table.SessionOwner(r.Session); known {
@@ -70,13 +71,13 @@ func (l *ledger) record(table *locktable.Table, commands []locktable.Command, ef
 		}
 	}
 	for i := range effects.Events {
-		if e := &effects.Events[i]; e.Kind != locktable.EventDeadlock {
+		if e := &effects.Events[i]; e.Kind != lockcmd.EventDeadlock {
 			l.recordEvent(l.noteSession(e.Session, e.Principal, e.Namespace), e)
 		}
 	}
 	for i, r := range effects.Results {
 		at := slices.IndexFunc(l.waiters, func(w *waiter) bool { return w.arrival == r.Arrival })
-		if c, ok := commands[i].(*locktable.Acquire); ok && r.Outcome == locktable.Queued && at >= 0 {
+		if c, ok := commands[i].(*lockcmd.Acquire); ok && r.Outcome == lockcmd.Queued && at >= 0 {
 			l.noteEnclosing(l.waiters[at], c.Enclosing)
 		}
 	}
@@ -86,9 +87,9 @@ func (l *ledger) record(table *locktable.Table, commands []locktable.Command, ef
 }
 
 // noteEnclosing records the listed grants that the table does not ignore (HF-5.5).
-func (l *ledger) noteEnclosing(w *waiter, refs []locktable.GrantRef) {
+func (l *ledger) noteEnclosing(w *waiter, refs []lockcmd.GrantRef) {
 	for _, g := range l.grants {
-		isListed := slices.ContainsFunc(refs, func(ref locktable.GrantRef) bool {
+		isListed := slices.ContainsFunc(refs, func(ref lockcmd.GrantRef) bool {
 			return ref.Grant == g.id && cmp.Or(ref.Session, w.session.id) == g.session.id
 		})
 		if isListed && g.session.principal == w.session.principal && g.session.namespace == w.session.namespace {
@@ -97,30 +98,30 @@ func (l *ledger) noteEnclosing(w *waiter, refs []locktable.GrantRef) {
 	}
 }
 
-func (l *ledger) recordEvent(s *session, e *locktable.Event) {
+func (l *ledger) recordEvent(s *session, e *lockcmd.Event) {
 	held := slices.IndexFunc(l.grants, func(g *grant) bool { return g.id == e.Grant.ID })
 	switch e.Kind {
-	case locktable.EventSessionEnded:
+	case lockcmd.EventSessionEnded:
 		if s.ended {
 			failf("a session ended twice: %s", describe(e))
 		}
 		s.ended = true
-	case locktable.EventQueued:
+	case lockcmd.EventQueued:
 		l.waiters = append(l.waiters, &waiter{arrival: e.Arrival, session: s, owner: e.Owner, request: e.Request})
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		i := slices.IndexFunc(l.waiters, func(w *waiter) bool { return w.arrival == e.Arrival })
 		if i < 0 {
 			failf("a request that was not waiting has an outcome: %s", describe(e))
 		}
 		l.waiters = slices.Delete(l.waiters, i, i+1)
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		if held < 0 {
 			failf("a grant that was not held has ended: %s", describe(e))
 		}
 		l.endedGrants = append(l.endedGrants, l.grants[held])
 		l.grants = slices.Delete(l.grants, held, held+1)
 	}
-	if e.Kind != locktable.EventGranted && e.Kind != locktable.EventConverted && e.Outcome != locktable.Granted {
+	if e.Kind != lockcmd.EventGranted && e.Kind != lockcmd.EventConverted && e.Outcome != lockcmd.Granted {
 		return
 	}
 	if s.ended {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxRounds bounds the entries that a backlog or the remaining waiters of a script may take.
@@ -27,11 +28,11 @@ func (w *world) finishWaiters() {
 func (w *world) liftHolds() bool {
 	for _, namespace := range namespaces {
 		for _, f := range w.table.Freezes(namespace) {
-			w.propose(&locktable.Thaw{Namespace: namespace, Prefix: f.Prefix})
+			w.propose(&lockcmd.Thaw{Namespace: namespace, Prefix: f.Prefix})
 		}
-		if p := w.table.Placement(namespace); p.State == locktable.Draining || p.State == locktable.Revoking {
-			p.Generation, p.State = p.Generation+1, locktable.Serving
-			w.propose(&locktable.SetPlacement{Guard: w.table.Guard(), Placement: p})
+		if p := w.table.Placement(namespace); p.State == lockcmd.Draining || p.State == lockcmd.Revoking {
+			p.Generation, p.State = p.Generation+1, lockcmd.Serving
+			w.propose(&lockcmd.SetPlacement{Guard: w.table.Guard(), Placement: p})
 		}
 	}
 	return len(w.pending) > 0
@@ -39,9 +40,9 @@ func (w *world) liftHolds() bool {
 
 // releaseIdleGrants proposes to release each grant whose owner is not waiting and in which no waiter is nested.
 func (w *world) releaseIdleGrants() bool {
-	var enclosing []locktable.GrantID
+	var enclosing []lockcmd.GrantID
 	for _, namespace := range namespaces {
-		waits := w.table.LongestWaits(namespace, func(locktable.Claim) bool { return true }, locktable.Index{}, len(w.waiters)).Waits
+		waits := w.table.LongestWaits(namespace, func(lockcmd.Claim) bool { return true }, lockcmd.Index{}, len(w.waiters)).Waits
 		for _, wait := range waits {
 			for _, parent := range wait.Waiter.Parents {
 				// An owner never waits for itself (HF-8.1), so it must list the parent in all of its requests.
@@ -65,7 +66,7 @@ func (w *world) releaseIdleGrants() bool {
 	for _, g := range w.grants {
 		isWaiting := slices.ContainsFunc(w.waiters, func(r *waiter) bool { return r.session == g.session && r.owner == g.owner })
 		if !isWaiting && !slices.Contains(enclosing, g.id) {
-			w.propose(&locktable.Release{Caller: locktable.Caller{Principal: g.session.principal, Session: g.session.id}, Grant: g.id})
+			w.propose(&lockcmd.Release{Caller: lockcmd.Caller{Principal: g.session.principal, Session: g.session.id}, Grant: g.id})
 		}
 	}
 	return len(w.pending) > 0
@@ -97,7 +98,7 @@ func (w *world) endEverything() {
 		}
 	}
 	for _, namespace := range namespaces {
-		if usage := w.table.Usage(locktable.NamespaceScope, namespace); usage != (locktable.Usage{}) || w.table.LockCount(namespace) > 0 {
+		if usage := w.table.Usage(lockcmd.NamespaceScope, namespace); usage != (lockcmd.Usage{}) || w.table.LockCount(namespace) > 0 {
 			failf("namespace %s still uses %+v:\n%s", namespace, usage, w.table.Dump())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
@@ -30,7 +31,7 @@ const (
 // pinnedRun is the log of one script. It stores entries, so it does not depend on what the script means today.
 type pinnedRun struct {
 	Script  string
-	Tuning  json.RawMessage // overrides locktable.DefaultTuning
+	Tuning  json.RawMessage // overrides lockcmd.DefaultTuning
 	Entries []pinnedEntry
 }
 
@@ -45,7 +46,7 @@ func pinnedPath(version int, extension string) string {
 
 // outcome summarizes what an entry did. It names no Go field, so that the lock table can be refactored. Half of
 // the hash is enough, because a difference in the state also shows in the following entries.
-func outcome(effects *locktable.Effects, table *locktable.Table) string {
+func outcome(effects *lockcmd.Effects, table *locktable.Table) string {
 	text := fmt.Appendf(nil, "hash %08x steps %d backlog %t", uint32(table.Hash()), effects.Steps, effects.Backlog)
 	for _, r := range effects.Results {
 		text = fmt.Appendf(text, "; result %d/%d/%d first %d token %d depth %d position %d blockers %d",
@@ -71,7 +72,7 @@ func recordLog(t *testing.T) []byte {
 		tuning, err := json.Marshal(loweredTuning(s.tuning))
 		noError(t, err)
 		pinned := pinnedRun{Script: s.String(), Tuning: tuning}
-		failed := run(s, hooks{committed: func(frame []byte, effects *locktable.Effects, table *locktable.Table) {
+		failed := run(s, hooks{committed: func(frame []byte, effects *lockcmd.Effects, table *locktable.Table) {
 			pinned.Entries = append(pinned.Entries, pinnedEntry{frame, outcome(effects, table)})
 		}})
 		if failed != nil {
@@ -89,7 +90,7 @@ func readPinned(t *testing.T, version int, extension string, record func(*testin
 	path := pinnedPath(version, extension)
 	data, err := os.ReadFile(path)
 	switch {
-	case errors.Is(err, os.ErrNotExist) && *pinFlag && version == locktable.MaxSemanticsVersion:
+	case errors.Is(err, os.ErrNotExist) && *pinFlag && version == lockcmd.MaxSemanticsVersion:
 		data = record(t)
 		err = os.WriteFile(path, data, 0o644)
 	case errors.Is(err, os.ErrNotExist):
@@ -116,16 +117,16 @@ func readPinnedLog(t *testing.T, version int) (runs []pinnedRun) {
 
 // HF-10.5, HF-10.7
 func TestPinnedLogsHaveTheSameOutcomes(t *testing.T) {
-	for version := 1; version <= locktable.MaxSemanticsVersion; version++ {
+	for version := 1; version <= lockcmd.MaxSemanticsVersion; version++ {
 		entries, inVersion := 0, 0
 		for _, r := range readPinnedLog(t, version) {
-			tuning := locktable.DefaultTuning
+			tuning := lockcmd.DefaultTuning
 			noError(t, json.Unmarshal(r.Tuning, &tuning))
 			table := locktable.NewWithTuning(tuning)
 			for i, pinned := range r.Entries {
 				entry, err := logcodec.Decode(pinned.Frame)
 				noError(t, err)
-				effects := table.Apply(locktable.Batch{Index: table.Index() + 1, Stamp: entry.Stamp, Version: entry.Version, Commands: entry.Commands})
+				effects := table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: entry.Stamp, Version: entry.Version, Commands: entry.Commands})
 				if got := outcome(&effects, table); got != pinned.Outcome {
 					t.Fatalf("%s, script %q, entry %d: %s\n got %s\nwant %s\n%s",
 						pinnedPath(version, "log.gz"), r.Script, i+1, describe(entry.Commands), got, pinned.Outcome, advice)

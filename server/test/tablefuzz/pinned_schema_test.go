@@ -17,7 +17,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -44,7 +44,7 @@ func currentSchema(t *testing.T) schema {
 		}
 		s[fmt.Sprintf("constants %s %d", name, sizes[name])] = true
 	}
-	for _, limits := range []any{locktable.DefaultTuning, locktable.DefaultLimits} {
+	for _, limits := range []any{lockcmd.DefaultTuning, lockcmd.DefaultLimits} {
 		for field, value := range reflect.ValueOf(limits).Fields() {
 			s[fmt.Sprintf("default %s %v", field.Name, value)] = true
 		}
@@ -80,8 +80,12 @@ func (s schema) addMessage(message protoreflect.MessageDescriptor) {
 // enumSizes returns the length of the constant declarations of each type. It reads the source, because most of
 // the types are not exported.
 func enumSizes(t *testing.T) map[string]int {
-	paths, err := filepath.Glob("../../internal/locktable/*.go")
-	noError(t, err)
+	var paths []string
+	for _, dir := range []string{".", "lockcmd"} {
+		matches, err := filepath.Glob(filepath.Join("../../internal/locktable", dir, "*.go"))
+		noError(t, err)
+		paths = append(paths, matches...)
+	}
 	sizes := map[string]int{}
 	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
@@ -116,12 +120,12 @@ func (s schema) without(other schema, prefix string) []string {
 
 // HF-10.7
 func TestPinnedSchemaIsCurrent(t *testing.T) {
-	current, pinned := currentSchema(t), pinnedSchema(t, locktable.MaxSemanticsVersion)
+	current, pinned := currentSchema(t), pinnedSchema(t, lockcmd.MaxSemanticsVersion)
 	if !maps.Equal(current, pinned) {
 		t.Errorf("the schema differs from %s\n  added: %q\nremoved: %q\n%s",
-			pinnedPath(locktable.MaxSemanticsVersion, "schema"), current.without(pinned, ""), pinned.without(current, ""), advice)
+			pinnedPath(lockcmd.MaxSemanticsVersion, "schema"), current.without(pinned, ""), pinned.without(current, ""), advice)
 	}
-	for version := 1; version < locktable.MaxSemanticsVersion; version++ {
+	for version := 1; version < lockcmd.MaxSemanticsVersion; version++ {
 		old := pinnedSchema(t, version)
 		if removed := slices.Concat(old.without(current, "field"), old.without(current, "value"), old.without(current, "default")); len(removed) > 0 {
 			t.Errorf("the logs of version %d still need %q", version, removed)
@@ -132,13 +136,13 @@ func TestPinnedSchemaIsCurrent(t *testing.T) {
 // HF-10.7: an older build would skip a field that it does not know, and apply the rest of the command.
 func TestPinnedSchemaOfMinVersionHasEveryField(t *testing.T) {
 	schemas := map[uint32]schema{}
-	for version := 1; version <= locktable.MaxSemanticsVersion; version++ {
+	for version := 1; version <= lockcmd.MaxSemanticsVersion; version++ {
 		schemas[uint32(version)] = pinnedSchema(t, version)
 	}
 	for _, input := range corpus(t) {
 		run(parse(input), hooks{applied: func(_ *peerv1.Call, a protoconv.Applied) {
 			version := max(a.Command.MinVersion(), 1)
-			frame, err := logcodec.Encode(logcodec.Entry{Version: version, Commands: []locktable.Command{a.Command}})
+			frame, err := logcodec.Encode(logcodec.Entry{Version: version, Commands: []lockcmd.Command{a.Command}})
 			noError(t, err)
 			const frameHeaderSize = 5
 			entry, used := &logv1.Entry{}, schema{}

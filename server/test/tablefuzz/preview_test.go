@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A preview runs the real rules, but only on the grants and requests that it finds to be connected to its target.
@@ -13,40 +14,40 @@ import (
 
 // ending is how and when a request stops waiting. The zero value means that it still waits.
 type ending struct {
-	Outcome locktable.Outcome
-	Delay   locktable.Millis
+	Outcome lockcmd.Outcome
+	Delay   lockcmd.Millis
 }
 
 // future is a copy of the table to which only a revocation and the passing of time happen.
 type future struct {
 	table   *locktable.Table
-	start   locktable.Millis
-	endings map[locktable.Index]ending // by arrival
+	start   lockcmd.Millis
+	endings map[lockcmd.Index]ending // by arrival
 }
 
 func newFuture(image []byte) *future {
-	tuning := locktable.DefaultTuning // as in a preview
+	tuning := lockcmd.DefaultTuning // as in a preview
 	tuning.BatchWork = math.MaxInt32
 	table, err := locktable.RestoreWithTuning(tuning, bytes.NewReader(image))
 	must("copy the table", err)
-	return &future{table, table.Time(), map[locktable.Index]ending{}}
+	return &future{table, table.Time(), map[lockcmd.Index]ending{}}
 }
 
 // apply applies an entry, and reports whether a grant or session ended in it.
-func (f *future) apply(at locktable.Millis, commands ...locktable.Command) (holderEnded bool) {
-	batch := locktable.Batch{Index: f.table.Index() + 1, Stamp: at, Version: f.table.SemanticsVersion(), Commands: commands}
+func (f *future) apply(at lockcmd.Millis, commands ...lockcmd.Command) (holderEnded bool) {
+	batch := lockcmd.Batch{Index: f.table.Index() + 1, Stamp: at, Version: f.table.SemanticsVersion(), Commands: commands}
 	for _, e := range f.table.Apply(batch).Events {
-		if e.Kind == locktable.EventOutcome {
+		if e.Kind == lockcmd.EventOutcome {
 			f.endings[e.Arrival] = ending{e.Outcome, at - f.start}
 		}
-		holderEnded = holderEnded || e.Kind == locktable.EventGrantEnded || e.Kind == locktable.EventSessionEnded
+		holderEnded = holderEnded || e.Kind == lockcmd.EventGrantEnded || e.Kind == lockcmd.EventSessionEnded
 	}
 	return holderEnded
 }
 
 // runUntil lets the deadlines pass up to end. A preview assumes that no holder expires, so runUntil stops if one
 // does. It returns the last time at which the assumption held.
-func (f *future) runUntil(end locktable.Millis) locktable.Millis {
+func (f *future) runUntil(end lockcmd.Millis) lockcmd.Millis {
 	for at, ok := f.table.NextDeadline(); ok && at <= end; at, ok = f.table.NextDeadline() {
 		if f.apply(at) {
 			return at - 1
@@ -56,8 +57,8 @@ func (f *future) runUntil(end locktable.Millis) locktable.Millis {
 }
 
 // tombstones returns the deadline of each tombstone.
-func (f *future) tombstones(namespace string) map[locktable.GrantID]locktable.Millis {
-	deadlines := map[locktable.GrantID]locktable.Millis{}
+func (f *future) tombstones(namespace string) map[lockcmd.GrantID]lockcmd.Millis {
+	deadlines := map[lockcmd.GrantID]lockcmd.Millis{}
 	locks, _ := f.table.Locks(namespace, "", "", pageSize)
 	for i := range locks {
 		for _, ts := range f.table.Lock(namespace, locks[i].Name).Tombstones {
@@ -68,10 +69,10 @@ func (f *future) tombstones(namespace string) map[locktable.GrantID]locktable.Mi
 }
 
 // comparePreview requires that each predicted outcome occurs, and that the revocation affects no other request.
-func (w *world) comparePreview(session locktable.SessionID, id locktable.GrantID, outcomes []locktable.PredictedOutcome) {
-	var revoke locktable.Command = &locktable.RevokeGrant{Session: session, Grant: id}
+func (w *world) comparePreview(session lockcmd.SessionID, id lockcmd.GrantID, outcomes []locktable.PredictedOutcome) {
+	var revoke lockcmd.Command = &lockcmd.RevokeGrant{Session: session, Grant: id}
 	if id == 0 {
-		revoke = &locktable.RevokeSession{Session: session}
+		revoke = &lockcmd.RevokeSession{Session: session}
 	}
 	image, err := w.table.Snapshot().ReadAll()
 	must("read the snapshot", err)

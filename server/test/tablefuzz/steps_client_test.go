@@ -10,7 +10,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -23,7 +23,7 @@ const (
 var (
 	names      = []string{"team", "team/x", "db", "team/y", "job", "team/x/z", "db/x"}
 	prefixes   = append([]string{""}, names...)
-	namespaces = []string{locktable.DefaultNamespace, "other"}
+	namespaces = []string{lockcmd.DefaultNamespace, "other"}
 	principals = []string{alice, bob, policy.AdminPrincipal, "token:stranger", ""}
 	modes      = []v1.Mode{
 		v1.Mode_MODE_EXCLUSIVE, v1.Mode_MODE_SHARED, v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
@@ -126,7 +126,7 @@ func (w *world) pickGrant(value int) *grant {
 	case 15:
 		g = nil
 	}
-	return cmp.Or(g, &grant{id: locktable.GrantID(w.table.TokenCounter() + 1), session: cmp.Or(w.lastSender, w.session(0))})
+	return cmp.Or(g, &grant{id: lockcmd.GrantID(w.table.TokenCounter() + 1), session: cmp.Or(w.lastSender, w.session(0))})
 }
 
 // requestID usually returns the session's next request ID.
@@ -268,21 +268,21 @@ func (w *world) renew(s step) {
 }
 
 // claim selects one of a grant's claims or, with a value from 12, another name or none.
-func (g *grant) claim(value int) locktable.Claim {
+func (g *grant) claim(value int) lockcmd.Claim {
 	if value >= 12 || len(g.claims) == 0 {
-		return locktable.Claim{Name: pick(value, prefixes[:4]...)}
+		return lockcmd.Claim{Name: pick(value, prefixes[:4]...)}
 	}
 	return pick(value, g.claims...)
 }
 
 // ladder lists the modes from weakest to strongest, each with its API value.
 var ladder = [...]struct {
-	mode locktable.Mode
+	mode lockcmd.Mode
 	api  v1.Mode
-}{{locktable.None, 0}, {locktable.IS, modes[4]}, {locktable.IX, modes[3]}, {locktable.S, modes[1]}, {locktable.SIX, modes[2]}, {locktable.X, modes[0]}}
+}{{lockcmd.None, 0}, {lockcmd.IS, modes[4]}, {lockcmd.IX, modes[3]}, {lockcmd.S, modes[1]}, {lockcmd.SIX, modes[2]}, {lockcmd.X, modes[0]}}
 
 // modeAbove returns the mode that is a number of rungs above another, wrapping around.
-func modeAbove(mode locktable.Mode, rungs int) v1.Mode {
+func modeAbove(mode lockcmd.Mode, rungs int) v1.Mode {
 	i := 0
 	for ladder[i].mode != mode {
 		i++

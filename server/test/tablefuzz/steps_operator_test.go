@@ -8,8 +8,8 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -134,10 +134,10 @@ func (w *world) administer(s step) {
 	case 2:
 		call.Call = &peerv1.Call_RecordAction{RecordAction: &peerv1.RecordAction{Action: "cluster.transfer", Target: "n2", Result: "done", Reason: text(s)}}
 	case 3:
-		w.propose(&locktable.SetSemantics{Version: uint32(s.at(1) % (locktable.MaxSemanticsVersion + 1))})
+		w.propose(&lockcmd.SetSemantics{Version: uint32(s.at(1) % (lockcmd.MaxSemanticsVersion + 1))})
 		return
 	case 4:
-		w.propose(&locktable.Bootstrap{ClusterID: "second", SessionKey: 2, TokenFloor: uint64(locktable.FirstToken(9))})
+		w.propose(&lockcmd.Bootstrap{ClusterID: "second", SessionKey: 2, TokenFloor: uint64(lockcmd.FirstToken(9))})
 		return
 	}
 	w.call(call)
@@ -153,9 +153,9 @@ func (w *world) changeTerm(s step) {
 	switch s.at(0) % 4 {
 	case 0:
 		w.commitIfPending()
-		w.propose(&locktable.BeginTerm{
-			TokenFloor: w.table.TokenCounter() + 1000, StartGrace: pick(s.at(1), locktable.NoGrace, locktable.GraceAfterLostWrite),
-			GracePeriod: pick[locktable.Millis](s.at(2), 1000, 0, 100),
+		w.propose(&lockcmd.BeginTerm{
+			TokenFloor: w.table.TokenCounter() + 1000, StartGrace: pick(s.at(1), lockcmd.NoGrace, lockcmd.GraceAfterLostWrite),
+			GracePeriod: pick[lockcmd.Millis](s.at(2), 1000, 0, 100),
 		})
 	case 1:
 		w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_EndGracePeriod{EndGracePeriod: &v1.EndGracePeriodRequest{}}})
@@ -172,31 +172,31 @@ func (w *world) changeTerm(s step) {
 // and optPermits the capacity and the minimum share.
 func (w *world) setLimits(s step) {
 	if v, ok := s.option(optPermits); ok {
-		w.propose(&locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: uint64(v.at(0)) << 11, MinShare: uint64(v.at(1)) << 8}})
+		w.propose(&lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: uint64(v.at(0)) << 11, MinShare: uint64(v.at(1)) << 8}})
 		return
 	}
 	if s.has(optFlag) {
-		w.propose(&locktable.SetMemoryFull{Full: choose(s, optFlag, false, true, false)})
+		w.propose(&lockcmd.SetMemoryFull{Full: choose(s, optFlag, false, true, false)})
 		return
 	}
-	w.propose(&locktable.SetLimits{Limits: lowered(locktable.DefaultLimits, s.values)})
+	w.propose(&lockcmd.SetLimits{Limits: lowered(lockcmd.DefaultLimits, s.values)})
 }
 
 // recoverCluster takes a grace period and a token offset. Like package recovery, it uses an entry of its own.
 func (w *world) recoverCluster(s step) {
 	w.commitIfPending()
 	epoch := w.table.MinNextEpoch()
-	w.propose(&locktable.Recover{
-		Epoch: choose(s, optBadGuard, epoch, epoch-1, locktable.MaxEpoch+1), SessionKey: uint64(epoch)<<8 | 1,
-		Grace: pick[locktable.Millis](s.at(0), 1000, 0, 100, 2*longTTL.Milliseconds()), TokenOffset: uint32(s.at(1)),
+	w.propose(&lockcmd.Recover{
+		Epoch: choose(s, optBadGuard, epoch, epoch-1, lockcmd.MaxEpoch+1), SessionKey: uint64(epoch)<<8 | 1,
+		Grace: pick[lockcmd.Millis](s.at(0), 1000, 0, 100, 2*longTTL.Milliseconds()), TokenOffset: uint32(s.at(1)),
 	})
 	w.commit()
 	if w.table.Sharding().Enabled() && !s.has(optFlag) {
-		w.propose(&locktable.Reconcile{Guard: w.table.Guard()})
+		w.propose(&lockcmd.Reconcile{Guard: w.table.Guard()})
 	}
 }
 
-func (w *world) guard(s step) locktable.IncarnationGuard {
+func (w *world) guard(s step) lockcmd.IncarnationGuard {
 	guard := w.table.Guard()
 	guard.DirectoryEpoch += choose[uint32](s, optBadGuard, 0, 1)
 	return guard
@@ -205,8 +205,8 @@ func (w *world) guard(s step) locktable.IncarnationGuard {
 // enableSharding makes the table a directory cluster that serves every namespace, unless it is already sharded.
 func (w *world) enableSharding() {
 	if !w.table.Sharding().Enabled() {
-		w.propose(&locktable.EnableSharding{Name: "east", IsDirectory: true})
-		w.propose(&locktable.Reconcile{Guard: w.table.Guard()})
+		w.propose(&lockcmd.EnableSharding{Name: "east", IsDirectory: true})
+		w.propose(&lockcmd.Reconcile{Guard: w.table.Guard()})
 	}
 }
 
@@ -218,20 +218,20 @@ func (w *world) shard(s step) {
 	}
 	switch kind {
 	case 0:
-		w.propose(&locktable.EnableSharding{Name: pick(argument, "east", "west"), IsDirectory: !s.has(optFlag)})
+		w.propose(&lockcmd.EnableSharding{Name: pick(argument, "east", "west"), IsDirectory: !s.has(optFlag)})
 	case 1:
-		w.propose(&locktable.Reconcile{Guard: w.guard(s), TokenFloor: w.table.TokenCounter() + uint64(argument)})
+		w.propose(&lockcmd.Reconcile{Guard: w.guard(s), TokenFloor: w.table.TokenCounter() + uint64(argument)})
 	case 2:
-		w.propose(&locktable.AttachDirectory{Guard: w.guard(s), DirectoryID: pick(argument, "d0", "d1"), DirectoryEpoch: uint32(s.at(2) % 3)})
+		w.propose(&lockcmd.AttachDirectory{Guard: w.guard(s), DirectoryID: pick(argument, "d0", "d1"), DirectoryEpoch: uint32(s.at(2) % 3)})
 	case 3:
-		w.propose(&locktable.UpdateDirectory{
+		w.propose(&lockcmd.UpdateDirectory{
 			ExpectedRevision: w.table.DirectoryRevision() + choose[uint64](s, optBadGuard, 0, 1),
 			Records:          []catalog.DirectoryRecord{{Key: pick(argument, "k0", "k1"), Value: pick(s.at(2), []byte("v"), nil)}},
 		})
 	case 4:
-		w.propose(&locktable.SyncTokens{Guard: w.guard(s), Tokens: w.table.ExportTokens()})
+		w.propose(&lockcmd.SyncTokens{Guard: w.guard(s), Tokens: w.table.ExportTokens()})
 	case 5:
-		w.propose(&locktable.SyncTokens{Guard: w.guard(s), Tokens: pick(argument, directoryTokens()...)})
+		w.propose(&lockcmd.SyncTokens{Guard: w.guard(s), Tokens: pick(argument, directoryTokens()...)})
 	}
 }
 
@@ -242,21 +242,21 @@ func (w *world) move(s step) {
 	current := w.table.Placement(namespace(s))
 	next := current
 	next.Home = "west"
-	next.State = pick(s.at(0), locktable.Draining, locktable.Serving, locktable.Revoking, locktable.Sealed, locktable.Away, locktable.Lapsed)
+	next.State = pick(s.at(0), lockcmd.Draining, lockcmd.Serving, lockcmd.Revoking, lockcmd.Sealed, lockcmd.Away, lockcmd.Lapsed)
 	if next.State <= current.State && !choose(s, optBadGuard, false, false, true) {
 		next.Generation++
 	}
-	command := &locktable.SetPlacement{Guard: w.table.Guard(), Placement: next, TokenFloor: w.table.TokenCounter() + uint64(s.at(1))}
+	command := &lockcmd.SetPlacement{Guard: w.table.Guard(), Placement: next, TokenFloor: w.table.TokenCounter() + uint64(s.at(1))}
 	command.Guard.Epoch += choose[uint32](s, optBadGuard, 0, 1, 0)
-	if current.State < locktable.Away {
+	if current.State < lockcmd.Away {
 		pages := [][]byte{w.table.ExportSettings(next.Namespace)}
 		for page := w.table.ExportTombstones(next.Namespace, 0, 1); page.Data != nil; page = w.table.ExportTombstones(next.Namespace, page.Last, 1) {
 			pages = append(pages, page.Data)
 		}
 		w.exported[next.Namespace] = pages
-	} else if pages := w.exported[next.Namespace]; next.State == locktable.Serving && !s.has(optFlag) && pages != nil {
+	} else if pages := w.exported[next.Namespace]; next.State == lockcmd.Serving && !s.has(optFlag) && pages != nil {
 		for i, page := range pages[1:] {
-			w.propose(&locktable.ImportTombstones{
+			w.propose(&lockcmd.ImportTombstones{
 				Guard: command.Guard, Namespace: next.Namespace, Generation: next.Generation, Index: uint32(i), Age: int64(s.at(1)), Page: page,
 				Imposed: s.at(1)%2 == 0,
 			})

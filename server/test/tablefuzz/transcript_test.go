@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // describe formats a value without its zero and unexported fields.
@@ -32,7 +32,7 @@ func describeValue(v reflect.Value) string {
 	return fmt.Sprint(v)
 }
 
-func (w *world) logBatch(b locktable.Batch) {
+func (w *world) logBatch(b lockcmd.Batch) {
 	if w.transcript == nil {
 		return
 	}
@@ -42,7 +42,7 @@ func (w *world) logBatch(b locktable.Batch) {
 	}
 }
 
-func (w *world) logEffects(effects *locktable.Effects) {
+func (w *world) logEffects(effects *lockcmd.Effects) {
 	if w.transcript == nil {
 		return
 	}

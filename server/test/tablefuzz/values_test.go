@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // lowered returns a struct of numeric limits in which each nonzero value replaces the field at its position.
@@ -27,12 +28,12 @@ func lowered[T any](limits T, v values) T {
 }
 
 // loweredTuning is lowered, with the amounts scaled so that a few commands fit into them.
-func loweredTuning(v values) locktable.Tuning {
-	tuning := lowered(locktable.DefaultTuning, v)
-	if tuning.Steps != locktable.DefaultTuning.Steps {
+func loweredTuning(v values) lockcmd.Tuning {
+	tuning := lowered(lockcmd.DefaultTuning, v)
+	if tuning.Steps != lockcmd.DefaultTuning.Steps {
 		tuning.Steps *= 30
 	}
-	if tuning.QueueSize != locktable.DefaultTuning.QueueSize {
+	if tuning.QueueSize != lockcmd.DefaultTuning.QueueSize {
 		tuning.QueueSize *= 6
 	}
 	return tuning
@@ -56,12 +57,12 @@ func setLimit(m protoreflect.Message, n, value int) {
 // directoryTokens returns successive exports of the API tokens of another cluster.
 var directoryTokens = sync.OnceValue(func() (exports [][]byte) {
 	table, first, second := locktable.New(), strings.Repeat("0", 16), strings.Repeat("f", 16)
-	for i, c := range []locktable.Command{
-		&locktable.CreateToken{ID: first, Name: "alice", Hash: [32]byte{1}, CreatedAt: 1, ExpiresAt: 1 << 40},
-		&locktable.CreateToken{ID: second, Name: "carol", Hash: [32]byte{2}, CreatedAt: 1, ExpiresAt: 1000},
-		&locktable.RevokeToken{ID: first},
+	for i, c := range []lockcmd.Command{
+		&lockcmd.CreateToken{ID: first, Name: "alice", Hash: [32]byte{1}, CreatedAt: 1, ExpiresAt: 1 << 40},
+		&lockcmd.CreateToken{ID: second, Name: "carol", Hash: [32]byte{2}, CreatedAt: 1, ExpiresAt: 1000},
+		&lockcmd.RevokeToken{ID: first},
 	} {
-		table.Apply(locktable.Batch{Index: uint64(i + 1), Commands: []locktable.Command{c}})
+		table.Apply(lockcmd.Batch{Index: uint64(i + 1), Commands: []lockcmd.Command{c}})
 		exports = append(exports, table.ExportTokens())
 	}
 	return exports

@@ -6,6 +6,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 
@@ -21,10 +22,10 @@ func (w *world) readViews() {
 			w.readLocks(namespace)
 			w.browse(namespace)
 		}
-		if settings := w.table.ExportSettings(namespace); w.table.Placement(namespace).State == locktable.Sealed {
+		if settings := w.table.ExportSettings(namespace); w.table.Placement(namespace).State == lockcmd.Sealed {
 			must("import the settings in another cluster", locktable.New().CheckImport(namespace, settings))
 		}
-		marshal(protoconv.QuotaUsage(w.table, locktable.NamespaceScope, namespace))
+		marshal(protoconv.QuotaUsage(w.table, lockcmd.NamespaceScope, namespace))
 	}
 	for _, s := range w.sessions {
 		w.readSession(s)
@@ -35,7 +36,7 @@ func (w *world) readViews() {
 	if g := newest(len(w.calls), w.grants); g != nil && len(w.waiters) > 0 { // only one, because each builds a table
 		w.preview(g.session.id, pick(len(w.sessions), g.id, 0))
 	}
-	w.table.Tenants(locktable.PrincipalScope, "", pageSize, func(string) bool { return true })
+	w.table.Tenants(lockcmd.PrincipalScope, "", pageSize, func(string) bool { return true })
 	w.consumers.readReports(w.table)
 	if w.table.Hash() != before {
 		failf("a view changed the state hash")
@@ -73,10 +74,10 @@ func (w *world) browse(namespace string) {
 		found.Locks = append(found.Locks, protoconv.LockSummary(&matches[i], now))
 	}
 	checkRedacted(found)
-	waits := w.table.LongestWaits(namespace, func(c locktable.Claim) bool { return partial.Visible(c.Name) }, locktable.Index{}, pageSize).Waits
+	waits := w.table.LongestWaits(namespace, func(c lockcmd.Claim) bool { return partial.Visible(c.Name) }, lockcmd.Index{}, pageSize).Waits
 	checkRedacted(&v1.ListWaitsResponse{Waits: protoconv.Waits(waits, now)})
 	w.table.CurrentWaits(namespace, "", pageSize)
-	w.table.OldestGrants(namespace, "", 2, func(string, locktable.GrantHolder) {})
+	w.table.OldestGrants(namespace, "", 2, func(string, lockcmd.GrantHolder) {})
 	w.table.Sessions(namespace, 0, 2)
 }
 
@@ -108,7 +109,7 @@ func (w *world) checkExplanation(e locktable.Explanation) {
 }
 
 // preview simulates the revocation of a grant or, if id is 0, of a session.
-func (w *world) preview(session locktable.SessionID, id locktable.GrantID) {
+func (w *world) preview(session lockcmd.SessionID, id lockcmd.GrantID) {
 	preview := w.table.PreviewRevoke(session, id, pageSize)
 	if preview == nil {
 		return

@@ -11,6 +11,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -20,13 +21,13 @@ type world struct {
 	ledger
 	hooks
 	consumers *consumers
-	tuning    locktable.Tuning
+	tuning    lockcmd.Tuning
 	table     *locktable.Table
 	follower  *locktable.Table // restored from the latest snapshot; nil before the first
 	saving    *openSnapshot
 
 	// The next entry.
-	stamp   locktable.Millis
+	stamp   lockcmd.Millis
 	pending []proposal
 	execute *v1.ExecuteRequest // of the last proposal, if it accepts more operations
 	backlog bool               // the last entry left work
@@ -45,19 +46,19 @@ type hooks struct {
 	// applied receives each command with its call, which is nil if a node proposed the command.
 	applied func(*peerv1.Call, protoconv.Applied)
 	// committed receives each log entry, its effects and the table that has applied it.
-	committed func(frame []byte, effects *locktable.Effects, table *locktable.Table)
+	committed func(frame []byte, effects *lockcmd.Effects, table *locktable.Table)
 }
 
 // proposal is a call, or a command that a node proposes itself.
 type proposal struct {
 	call     *peerv1.Call
-	commands []locktable.Command
+	commands []lockcmd.Command
 }
 
 // openSnapshot is a snapshot that is read after later entries have changed the table.
 type openSnapshot struct {
 	*locktable.Snapshot
-	since []locktable.Batch
+	since []lockcmd.Batch
 	delay int // number of entries after which it is read
 }
 
@@ -89,8 +90,8 @@ func run(s script, h hooks) (f *failure) {
 	w := &world{hooks: h, tuning: loweredTuning(s.tuning), consumers: newConsumers(), exported: map[string][][]byte{}}
 	defer w.consumers.close()
 	w.table = locktable.NewWithTuning(w.tuning)
-	w.propose(&locktable.Bootstrap{ClusterID: "fuzz", SessionKey: 1})
-	w.propose(&locktable.BeginTerm{})
+	w.propose(&lockcmd.Bootstrap{ClusterID: "fuzz", SessionKey: 1})
+	w.propose(&lockcmd.BeginTerm{})
 	w.setPolicy(step{item: item{letter: 'P'}})
 	w.commit()
 	for i, st := range s.steps {
@@ -120,8 +121,8 @@ func (w *world) call(call *peerv1.Call) {
 	w.pending, w.calls, w.execute = append(w.pending, proposal{call: call}), append(w.calls, call), nil
 }
 
-func (w *world) propose(command locktable.Command) {
-	w.pending, w.execute = append(w.pending, proposal{commands: []locktable.Command{command}}), nil
+func (w *world) propose(command lockcmd.Command) {
+	w.pending, w.execute = append(w.pending, proposal{commands: []lockcmd.Command{command}}), nil
 }
 
 func (w *world) commitIfPending() {
@@ -132,10 +133,10 @@ func (w *world) commitIfPending() {
 
 // commit validates the pending calls, applies them as one entry and runs the checks. The results are valid until
 // the next entry.
-func (w *world) commit() []locktable.Result {
+func (w *world) commit() []lockcmd.Result {
 	proposals := w.pending
 	w.pending, w.execute = nil, nil
-	entry := logcodec.Entry{Version: locktable.MaxSemanticsVersion, Stamp: w.stamp}
+	entry := logcodec.Entry{Version: lockcmd.MaxSemanticsVersion, Stamp: w.stamp}
 	for i := range proposals {
 		w.validate(&proposals[i])
 		entry.Commands = append(entry.Commands, proposals[i].commands...)
@@ -144,7 +145,7 @@ func (w *world) commit() []locktable.Result {
 	must("encode the entry", err)
 	decoded, err := logcodec.Decode(frame)
 	must("decode the entry", err)
-	batch := locktable.Batch{Index: w.table.Index() + 1, Stamp: decoded.Stamp, Version: decoded.Version, Commands: decoded.Commands}
+	batch := lockcmd.Batch{Index: w.table.Index() + 1, Stamp: decoded.Stamp, Version: decoded.Version, Commands: decoded.Commands}
 	w.logBatch(batch)
 	predicted := w.predict(proposals, batch)
 	effects := w.table.Apply(batch)
@@ -183,14 +184,14 @@ func (w *world) validate(p *proposal) {
 		w.table.Classify(c, access)
 		c.Size()
 		c.Idempotent()
-		if acquire, ok := c.(*locktable.Acquire); ok {
+		if acquire, ok := c.(*lockcmd.Acquire); ok {
 			w.table.MustWait(acquire)
 		}
 	}
 	p.commands = commands
 }
 
-func (w *world) reply(proposals []proposal, effects *locktable.Effects) {
+func (w *world) reply(proposals []proposal, effects *lockcmd.Effects) {
 	next := 0
 	for _, p := range proposals {
 		var applied []protoconv.Applied
@@ -237,7 +238,7 @@ func (w *world) restoreIfDue() {
 }
 
 // follow applies an entry to the follower, which must not differ from the leader (HF-10.5).
-func (w *world) follow(batch locktable.Batch, want *locktable.Effects) {
+func (w *world) follow(batch lockcmd.Batch, want *lockcmd.Effects) {
 	batch.SkipBlockers = batch.Index%2 == 0
 	if w.follower != nil {
 		got := w.follower.Apply(batch)

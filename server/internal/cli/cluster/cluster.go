@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func newClusterCommand(env *cmdutil.Env) *cobra.Command {
@@ -84,7 +84,7 @@ func printStatus(env *cmdutil.Env, res *holdfastv1.GetStatusResponse) error {
 	w := env.Stdout
 	fmt.Fprintf(w, "cluster %s: %s\n", res.GetCluster().GetClusterId(), formatHealth(res))
 	if grace := res.GetGraceRemaining(); grace != nil {
-		reason := activity.GraceReason(locktable.GraceCause(res.GetGraceCause()))
+		reason := activity.GraceReason(lockcmd.GraceCause(res.GetGraceCause()))
 		fmt.Fprintf(w, "%s\n  %s\n", output.GracePeriod(reason, grace), activity.EndGraceHint)
 	}
 	if res.GetRedacted() {

@@ -8,19 +8,20 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
 // HF-9.2: each blocker appears once, below the owner that it blocks.
 func TestExplanationIsATree(t *testing.T) {
-	table, commands := locktable.New(), []locktable.Command{&locktable.OpenSession{Namespace: "default", TTL: 1000}}
+	table, commands := locktable.New(), []lockcmd.Command{&lockcmd.OpenSession{Namespace: "default", TTL: 1000}}
 	for _, step := range [][2]string{{"export", "b"}, {"batch", "a"}, {"batch", "b"}, {"first", "a"}, {"second", "a"}} {
-		commands = append(commands, &locktable.Acquire{
-			Caller: locktable.Caller{Session: 1}, Owner: step[0], WaitLimit: 1000, Claims: []locktable.Claim{{Name: step[1], Mode: locktable.X}},
+		commands = append(commands, &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: 1}, Owner: step[0], WaitLimit: 1000, Claims: []lockcmd.Claim{{Name: step[1], Mode: lockcmd.X}},
 		})
 	}
-	table.Apply(locktable.Batch{Index: 1, Commands: commands})
+	table.Apply(lockcmd.Batch{Index: 1, Commands: commands})
 	e := table.ExplainLock("default", "a", 64)
 	res := &holdfastv1.ExplainWaitResponse{Waiting: true, Waiter: protoconv.Waiter(&e.Waiter, 0)}
 	for i := range e.Steps {

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
@@ -104,19 +104,19 @@ func printRecordText(env *cmdutil.Env, r raftnode.LogRecord) error {
 // tagged with their type name.
 func printRecordJSON(env *cmdutil.Env, r raftnode.LogRecord) error {
 	type command struct {
-		Type    string            `json:"type"`
-		Command locktable.Command `json:"command"`
+		Type    string          `json:"type"`
+		Command lockcmd.Command `json:"command"`
 	}
 	out := struct {
-		Index    uint64           `json:"index"`
-		Term     uint64           `json:"term"`
-		Kind     string           `json:"kind"`
-		Bytes    int              `json:"bytes"`
-		Stamp    locktable.Millis `json:"stamp_ms,omitempty"`
-		Version  uint32           `json:"semantics_version,omitempty"`
-		Members  []string         `json:"members,omitempty"`
-		Commands []command        `json:"commands,omitempty"`
-		Error    string           `json:"error,omitempty"`
+		Index    uint64         `json:"index"`
+		Term     uint64         `json:"term"`
+		Kind     string         `json:"kind"`
+		Bytes    int            `json:"bytes"`
+		Stamp    lockcmd.Millis `json:"stamp_ms,omitempty"`
+		Version  uint32         `json:"semantics_version,omitempty"`
+		Members  []string       `json:"members,omitempty"`
+		Commands []command      `json:"commands,omitempty"`
+		Error    string         `json:"error,omitempty"`
 	}{Index: r.Index, Term: r.Term, Kind: r.Kind, Bytes: r.Size, Members: r.Members}
 	if r.Entry != nil {
 		out.Stamp, out.Version = r.Entry.Stamp, r.Entry.Version
@@ -136,7 +136,7 @@ func printRecordJSON(env *cmdutil.Env, r raftnode.LogRecord) error {
 }
 
 // formatCommand formats a command's non-zero fields, as in "Release Session=1 Grant=17".
-func formatCommand(c locktable.Command) string {
+func formatCommand(c lockcmd.Command) string {
 	v := reflect.ValueOf(c).Elem()
 	return v.Type().Name() + formatFields(v)
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
@@ -97,7 +97,7 @@ func TestSegmentFromTheFutureCausesABaseBackup(t *testing.T) {
 func TestRestoreExceedsTokensAfterItsTarget(t *testing.T) {
 	inFormat(t, true, func(t *testing.T, f *fixture, _ bool) { // tokens follow the clock from semantics version 2 on
 		f.base()
-		f.commit(&locktable.BeginTerm{TokenFloor: uint64(time.Now().Add(400 * day).UnixMicro())})
+		f.commit(&lockcmd.BeginTerm{TokenFloor: uint64(time.Now().Add(400 * day).UnixMicro())})
 		f.segment(4, 4)
 		_, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{ToIndex: 3}, 3), recovery.Options{Dir: t.TempDir()})
 		wantError(t, err, fmt.Sprint("must be at least ", f.node.table.MinNextEpoch()))

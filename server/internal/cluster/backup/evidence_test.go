@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
@@ -29,7 +29,7 @@ func inFormat(t *testing.T, chained bool, test func(t *testing.T, f *fixture, ch
 		f := newFixture(t, "c1", t.TempDir())
 		f.commit()
 		if chained {
-			f.commit(&locktable.SetSemantics{Version: chainedSemantics})
+			f.commit(&lockcmd.SetSemantics{Version: chainedSemantics})
 		} else {
 			f.commit()
 		}
@@ -63,7 +63,7 @@ func (f *fixture) recovered() *fixture {
 	later := f.replica(f.dir())
 	epoch, err := recovery.EpochAt(time.Now())
 	check(f.t, err)
-	later.commit(&locktable.Recover{Epoch: epoch, SessionKey: 9})
+	later.commit(&lockcmd.Recover{Epoch: epoch, SessionKey: 9})
 	return later
 }
 

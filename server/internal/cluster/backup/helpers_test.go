@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
@@ -143,7 +144,7 @@ func newFixture(t testing.TB, clusterID, dir string) *fixture {
 		Store:  f.faults, Location: open(t, dir).root, Interval: time.Hour, ArchiveInterval: time.Second,
 		IsLeader: f.leader.Load, Logger: slog.New(slog.DiscardHandler), Report: func(e rollback.Evidence) { f.evidence.Store(&e) },
 	})
-	f.commit(&locktable.Bootstrap{ClusterID: clusterID, SessionKey: 7, TokenFloor: uint64(locktable.FirstToken(0) - 1)})
+	f.commit(&lockcmd.Bootstrap{ClusterID: clusterID, SessionKey: 7, TokenFloor: uint64(lockcmd.FirstToken(0) - 1)})
 	return f
 }
 
@@ -178,11 +179,11 @@ func open(t testing.TB, path string) *Repository {
 	return repo
 }
 
-func (f *fixture) commit(commands ...locktable.Command) {
+func (f *fixture) commit(commands ...lockcmd.Command) {
 	f.node.View(func(t *locktable.Table) {
 		frame, err := logcodec.Encode(logcodec.Entry{Version: t.SemanticsVersion(), Commands: commands})
 		check(f.t, err)
-		t.Apply(locktable.Batch{Index: t.Index() + 1, Version: t.SemanticsVersion(), Commands: commands})
+		t.Apply(lockcmd.Batch{Index: t.Index() + 1, Version: t.SemanticsVersion(), Commands: commands})
 		f.node.log = append(f.node.log, raftnode.CommittedEntry{Index: t.Index(), Appended: time.Now().Add(f.skew), Frame: frame, Hash: t.Hash()})
 	})
 }
@@ -190,7 +191,7 @@ func (f *fixture) commit(commands ...locktable.Command) {
 // advanceTo opens one session per entry, and sleeps after each.
 func (f *fixture) advanceTo(index uint64, pause time.Duration) {
 	for i := f.node.AppliedIndex(); i < index; i++ {
-		f.commit(&locktable.OpenSession{Namespace: "default", TTL: 30_000, Nonce: fmt.Sprintf("%032d", i)})
+		f.commit(&lockcmd.OpenSession{Namespace: "default", TTL: 30_000, Nonce: fmt.Sprintf("%032d", i)})
 		time.Sleep(pause)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
@@ -78,7 +78,7 @@ func TestLoadRejectsNewerAndDivergentContent(t *testing.T) {
 	f.wantLoadError(LoadOptions{}, "the state after entry 2 differs")
 
 	check(t, os.Remove(segment))
-	frame, err := logcodec.Encode(logcodec.Entry{Version: locktable.MaxSemanticsVersion + 1})
+	frame, err := logcodec.Encode(logcodec.Entry{Version: lockcmd.MaxSemanticsVersion + 1})
 	check(t, err)
 	f.node.log[1].Frame = frame
 	f.segment(2, 2)
@@ -102,8 +102,8 @@ func TestLoadDoesNotGuessTheIncarnation(t *testing.T) {
 		dir := t.TempDir()
 		live, rehearsal := newFixture(t, "c1", dir), newFixture(t, "c1", dir)
 		live.wantLoadError(LoadOptions{}, "no backups found")
-		rehearsal.node.table.Apply(locktable.Batch{
-			Index: 2, Version: live.node.table.SemanticsVersion(), Commands: []locktable.Command{&locktable.Recover{Epoch: 50, SessionKey: 9}},
+		rehearsal.node.table.Apply(lockcmd.Batch{
+			Index: 2, Version: live.node.table.SemanticsVersion(), Commands: []lockcmd.Command{&lockcmd.Recover{Epoch: 50, SessionKey: 9}},
 		})
 		rehearsal.base()
 		live.advanceTo(3, time.Second)
@@ -122,7 +122,7 @@ func TestLoadDoesNotGuessTheIncarnation(t *testing.T) {
 
 // HF-24.9
 func TestRestoreExceedsMarkedEpochs(t *testing.T) {
-	const aheadOfClock = locktable.MaxEpoch - 10
+	const aheadOfClock = lockcmd.MaxEpoch - 10
 	f := newFixture(t, "c1", t.TempDir())
 	f.base()
 	restore := func(opts recovery.Options, want uint32) string {

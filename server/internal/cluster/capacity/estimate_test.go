@@ -3,7 +3,7 @@ package capacity
 import (
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func TestCapacityEstimate(t *testing.T) {
@@ -22,7 +22,7 @@ func TestCapacityEstimate(t *testing.T) {
 		{"close to the watermark", 0.7, 100, 0, 200},
 		{"memory is used by something else", 0.9, 100, 0, 125},
 	} {
-		got := m.estimate(limit, step.inUse, locktable.MemoryUsage{Bytes: step.bytes * unit, Reserved: step.reserved * unit})
+		got := m.estimate(limit, step.inUse, lockcmd.MemoryUsage{Bytes: step.bytes * unit, Reserved: step.reserved * unit})
 		if units := int64(got.Bytes+unit/2) / unit; units != step.want {
 			t.Errorf("%s: capacity = %d MiB, want %d", step.name, units, step.want)
 		}
@@ -41,7 +41,7 @@ func TestFallingCapacityKeepsHeadroom(t *testing.T) {
 		{"fall below the bytes in use", 1100, 900, 1008},
 		{"used headroom is not replaced", 990, 900, 990},
 	} {
-		got := keepHeadroom(locktable.Capacity{Bytes: c.current, MinShare: 1}, locktable.Capacity{Bytes: c.estimate, MinShare: 1}, 1000)
+		got := keepHeadroom(lockcmd.Capacity{Bytes: c.current, MinShare: 1}, lockcmd.Capacity{Bytes: c.estimate, MinShare: 1}, 1000)
 		if got.Bytes != c.want {
 			t.Errorf("%s: capacity = %d, want %d", c.name, got.Bytes, c.want)
 		}
@@ -54,8 +54,8 @@ func TestGrowingTableIsMeasuredBeforeItIsRefused(t *testing.T) {
 	var m estimator
 	inUse := 0.25
 	for used := int64(0); used < 1300<<20; used += 10 << 20 {
-		c := m.estimate(limit, inUse, locktable.MemoryUsage{Bytes: used})
-		if used > locktable.ShareFactor*(int64(c.Bytes)-used) {
+		c := m.estimate(limit, inUse, lockcmd.MemoryUsage{Bytes: used})
+		if used > lockcmd.ShareFactor*(int64(c.Bytes)-used) {
 			t.Fatalf("refused at %d MiB with a capacity of %d MiB", used>>20, c.Bytes>>20)
 		}
 		if m.isStale(c) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Fractions of the memory limit at which the flag is set and cleared. The gap prevents flapping.
@@ -45,7 +46,7 @@ type Config struct {
 	// IsLeader reports whether this node is the leader and accepts commands.
 	IsLeader func() bool
 	// Submit proposes a command on the node's own behalf and waits until it is applied.
-	Submit func(context.Context, locktable.Command) error
+	Submit func(context.Context, lockcmd.Command) error
 	Logger *slog.Logger
 }
 
@@ -115,7 +116,7 @@ func (w *monitor) isFull() bool {
 
 // set replicates the memory-full flag and reports whether it succeeded.
 func (w *monitor) set(ctx context.Context, full bool) bool {
-	err := w.Submit(ctx, &locktable.SetMemoryFull{Full: full})
+	err := w.Submit(ctx, &lockcmd.SetMemoryFull{Full: full})
 	if err != nil {
 		w.Logger.Debug("failed to update the memory-full flag", "error", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // The ways back from a move (HF-31.6).
@@ -89,7 +90,7 @@ func (n *Node) abortExpiredMoves(ctx context.Context, s state) error {
 // moment, because it has no effect after a seal, a seal is refused while a grant exists, and tombstones protect
 // the holders that have been revoked.
 func (n *Node) lapseMoves(ctx context.Context, s state) error {
-	var drains []locktable.Placement
+	var drains []lockcmd.Placement
 	n.Local.View(func(t *locktable.Table) { drains = t.DrainingPlacements() })
 	for _, p := range drains {
 		n.mu.Lock()
@@ -101,8 +102,8 @@ func (n *Node) lapseMoves(ctx context.Context, s state) error {
 		if n.Now().Sub(due) < lapseDelay {
 			continue
 		}
-		p.State = locktable.Lapsed
-		if err := n.submit(ctx, &locktable.SetPlacement{Guard: s.guard(), Placement: p}); err != nil {
+		p.State = lockcmd.Lapsed
+		if err := n.submit(ctx, &lockcmd.SetPlacement{Guard: s.guard(), Placement: p}); err != nil {
 			return err
 		}
 		n.Logger.Warn("stopped draining a namespace, because the directory did not act on the deadline", "namespace", p.Namespace)

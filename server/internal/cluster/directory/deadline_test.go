@@ -9,22 +9,22 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // hold takes a lock in namespace a of east for an hour.
-func (w *world) hold(claims ...locktable.Claim) locktable.SessionID {
+func (w *world) hold(claims ...lockcmd.Claim) lockcmd.SessionID {
 	w.t.Helper()
 	w.release("a")
-	result := w.sites["east"].apply(&locktable.Acquire{Namespace: "a", TTL: time.Hour.Milliseconds(), Claims: claims})
-	if result.Outcome != locktable.Granted {
+	result := w.sites["east"].apply(&lockcmd.Acquire{Namespace: "a", TTL: time.Hour.Milliseconds(), Claims: claims})
+	if result.Outcome != lockcmd.Granted {
 		w.fatalf("cannot acquire: %+v", result)
 	}
 	return result.Session
 }
 
-var leaderLock = locktable.Claim{Name: "leader", Mode: locktable.X}
+var leaderLock = lockcmd.Claim{Name: "leader", Mode: lockcmd.X}
 
 func revokeRequest() *v1.MoveNamespaceRequest {
 	req := moveRequest("a", "west")
@@ -33,7 +33,7 @@ func revokeRequest() *v1.MoveNamespaceRequest {
 }
 
 // runUntil coordinates until namespace a has a state in east.
-func (w *world) runUntil(state locktable.PlacementState) {
+func (w *world) runUntil(state lockcmd.PlacementState) {
 	w.t.Helper()
 	for i := 0; w.sites["east"].table.Placement("a").State != state; i++ {
 		if i == 100 {
@@ -46,17 +46,17 @@ func (w *world) runUntil(state locktable.PlacementState) {
 // runUntilCommitted stops before the target hears of the commit.
 func (w *world) runUntilCommitted() {
 	w.t.Helper()
-	w.runUntil(locktable.Sealed)
+	w.runUntil(lockcmd.Sealed)
 	w.sites[hub].node.poll(w.t.Context(), "east")
 	w.wantPhase(phaseActivating)
 }
 
 // flood makes a session hold more than a move can carry.
-func flood(c *cluster, session locktable.SessionID) {
+func flood(c *cluster, session lockcmd.SessionID) {
 	for i := range 40 {
-		request := &locktable.Acquire{Caller: locktable.Caller{Session: session, Request: uint64(i + 1)}}
+		request := &lockcmd.Acquire{Caller: lockcmd.Caller{Session: session, Request: uint64(i + 1)}}
 		for j := range 64 {
-			request.Claims = append(request.Claims, locktable.Claim{Name: fmt.Sprintf("%0400d-%02d%s", i, j, strings.Repeat("/x", 31)), Mode: locktable.X})
+			request.Claims = append(request.Claims, lockcmd.Claim{Name: fmt.Sprintf("%0400d-%02d%s", i, j, strings.Repeat("/x", 31)), Mode: lockcmd.X})
 		}
 		c.apply(request)
 	}
@@ -66,23 +66,23 @@ func flood(c *cluster, session locktable.SessionID) {
 var obstacles = []struct {
 	name, want string
 	ofTarget   bool
-	cause      func(*world, locktable.SessionID)
+	cause      func(*world, lockcmd.SessionID)
 }{
-	{"target down", "cluster west: message lost", true, func(w *world, _ locktable.SessionID) { w.sites["west"].down = true }},
-	{"policy full", "roles: 1001", true, func(w *world, _ locktable.SessionID) { w.sites["west"].setPolicyFull(true) }},
-	{"memory full", "memory is full", true, func(w *world, _ locktable.SessionID) { w.sites["west"].apply(&locktable.SetMemoryFull{Full: true}) }},
-	{"grace period", "grace period", true, func(w *world, _ locktable.SessionID) {
+	{"target down", "cluster west: message lost", true, func(w *world, _ lockcmd.SessionID) { w.sites["west"].down = true }},
+	{"policy full", "roles: 1001", true, func(w *world, _ lockcmd.SessionID) { w.sites["west"].setPolicyFull(true) }},
+	{"memory full", "memory is full", true, func(w *world, _ lockcmd.SessionID) { w.sites["west"].apply(&lockcmd.SetMemoryFull{Full: true}) }},
+	{"grace period", "grace period", true, func(w *world, _ lockcmd.SessionID) {
 		west := w.sites["west"]
-		west.apply(&locktable.Recover{Epoch: west.table.MinNextEpoch(), Grace: time.Hour.Milliseconds()})
+		west.apply(&lockcmd.Recover{Epoch: west.table.MinNextEpoch(), Grace: time.Hour.Milliseconds()})
 		for range 4 {
 			w.sites[hub].node.poll(w.t.Context(), "west")
 		}
 	}},
-	{"no room", "KiB of memory", false, func(w *world, _ locktable.SessionID) {
-		w.sites["west"].apply(&locktable.SetCapacity{Capacity: locktable.Capacity{Bytes: 1}})
+	{"no room", "KiB of memory", false, func(w *world, _ lockcmd.SessionID) {
+		w.sites["west"].apply(&lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: 1}})
 	}},
-	{"too many locks", "at most 32768 KiB", false, func(w *world, holder locktable.SessionID) { flood(w.sites["east"], holder) }},
-	{"byte quota", "max_bytes of 3000", false, func(w *world, _ locktable.SessionID) {
+	{"too many locks", "at most 32768 KiB", false, func(w *world, holder lockcmd.SessionID) { flood(w.sites["east"], holder) }},
+	{"byte quota", "max_bytes of 3000", false, func(w *world, _ lockcmd.SessionID) {
 		w.sites["east"].setPolicy(policy.Document{Quotas: []policy.Quota{{Namespace: "a", MaxBytes: 3000}}})
 	}},
 }
@@ -94,16 +94,16 @@ func TestMoveThatCannotFinishRevokesNothing(t *testing.T) {
 		t.Run(obstacle.name, func(t *testing.T) {
 			w, _ := movedWorld(t)
 			w.release("a")
-			holder := w.sites["east"].apply(&locktable.OpenSession{Namespace: "a", TTL: time.Hour.Milliseconds()}).Session
-			w.sites["east"].apply(&locktable.Acquire{Caller: locktable.Caller{Session: holder, Request: 100}, Claims: []locktable.Claim{leaderLock}})
+			holder := w.sites["east"].apply(&lockcmd.OpenSession{Namespace: "a", TTL: time.Hour.Milliseconds()}).Session
+			w.sites["east"].apply(&lockcmd.Acquire{Caller: lockcmd.Caller{Session: holder, Request: 100}, Claims: []lockcmd.Claim{leaderLock}})
 			w.accept(hub, revokeRequest())
-			w.runUntil(locktable.Draining)
+			w.runUntil(lockcmd.Draining)
 			obstacle.cause(w, holder)
 			w.run(time.Second + responseTimeout + 3*busyInterval)
 			w.wantText(w.wantPhase(phaseAborted).GetError(), obstacle.want)
 			w.refuse(hub, revokeRequest(), obstacle.want)
 			east := w.sites["east"]
-			if got := east.apply(&locktable.RenewSession{Session: holder}); got.Outcome == locktable.Rejected || east.table.Placement("a").State != locktable.Serving {
+			if got := east.apply(&lockcmd.RenewSession{Session: holder}); got.Outcome == lockcmd.Rejected || east.table.Placement("a").State != lockcmd.Serving {
 				w.fatalf("the holder got %v, and the namespace is %v", got.Rejection, east.table.Placement("a").State)
 			}
 		})
@@ -115,8 +115,8 @@ func TestSourceRefusesRevocationAtTheLastMoment(t *testing.T) {
 	w, _ := movedWorld(t)
 	w.release("a")
 	east := w.sites["east"]
-	holder := east.apply(&locktable.OpenSession{Namespace: "a", TTL: time.Hour.Milliseconds()}).Session
-	east.apply(&locktable.Acquire{Caller: locktable.Caller{Session: holder, Request: 100}, Claims: []locktable.Claim{leaderLock}})
+	holder := east.apply(&lockcmd.OpenSession{Namespace: "a", TTL: time.Hour.Milliseconds()}).Session
+	east.apply(&lockcmd.Acquire{Caller: lockcmd.Caller{Session: holder, Request: 100}, Claims: []lockcmd.Claim{leaderLock}})
 	w.accept(hub, revokeRequest())
 	w.run(time.Second + busyInterval)
 	w.wantPhase(phaseRevoking)
@@ -132,7 +132,7 @@ func TestSourceRefusesRevocationAtTheLastMoment(t *testing.T) {
 // HF-31.6: however long the drain timeout is, a namespace without holders waits only briefly for its target.
 func TestMoveGivesUpOnTarget(t *testing.T) {
 	for _, obstacle := range obstacles {
-		for _, state := range []locktable.PlacementState{locktable.Draining, locktable.Revoking, locktable.Sealed} {
+		for _, state := range []lockcmd.PlacementState{lockcmd.Draining, lockcmd.Revoking, lockcmd.Sealed} {
 			if !obstacle.ofTarget {
 				continue
 			}
@@ -140,7 +140,7 @@ func TestMoveGivesUpOnTarget(t *testing.T) {
 				w, _ := movedWorld(t)
 				w.release("a")
 				req := revokeRequest()
-				if state == locktable.Revoking {
+				if state == lockcmd.Revoking {
 					w.hold(leaderLock)
 				} else {
 					req.DrainTimeout = durationpb.New(time.Hour)
@@ -173,12 +173,12 @@ func TestMoveWaitsForElectionInTarget(t *testing.T) {
 func TestMoveLapsesWhileDirectoryIsDown(t *testing.T) {
 	for _, test := range []struct {
 		revoke bool
-		state  locktable.PlacementState
+		state  lockcmd.PlacementState
 		limit  time.Duration
 	}{
-		{false, locktable.Draining, time.Second},
-		{true, locktable.Draining, time.Second + responseTimeout},
-		{true, locktable.Revoking, handoverTimeout},
+		{false, lockcmd.Draining, time.Second},
+		{true, lockcmd.Draining, time.Second + responseTimeout},
+		{true, lockcmd.Revoking, handoverTimeout},
 	} {
 		w, _ := movedWorld(t)
 		w.hold(leaderLock)
@@ -206,7 +206,7 @@ func TestAbortedDrainLapsesWhileDirectoryIsDown(t *testing.T) {
 	req := moveRequest("a", "west")
 	req.DrainTimeout = durationpb.New(time.Hour)
 	w.accept(hub, req)
-	w.runUntil(locktable.Draining)
+	w.runUntil(lockcmd.Draining)
 	w.accept(hub, &v1.AbortMoveRequest{Namespace: "a"})
 	east := w.sites["east"]
 	must(0, east.node.write(t.Context(), east.node.load(), w.sites[hub].node.load().dir))
@@ -220,7 +220,7 @@ func TestSealedSourceReportsThatItWaitsForDirectory(t *testing.T) {
 	w, _ := movedWorld(t)
 	w.release("a")
 	w.accept(hub, moveRequest("a", "west"))
-	w.runUntil(locktable.Sealed)
+	w.runUntil(lockcmd.Sealed)
 	backup := w.sites[hub].backup()
 	w.sites[hub].down = true
 	w.coordinate(w.sites["east"], handoverTimeout+2*lapseDelay)

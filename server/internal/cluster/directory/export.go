@@ -13,6 +13,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // An export is what a namespace takes along in a move: a page of settings, and up to 128 pages of tombstones
@@ -174,13 +175,13 @@ func lacksSettings(have *dirv1.Placement, exportGeneration uint64) bool {
 
 // importExport commits a placement together with the cluster's own copy of the export. It continues where an
 // interrupted call has stopped.
-func (n *Node) importExport(ctx context.Context, command *locktable.SetPlacement, place *dirv1.Place) error {
+func (n *Node) importExport(ctx context.Context, command *lockcmd.SetPlacement, place *dirv1.Place) error {
 	namespace, generation := command.Placement.Namespace, command.Placement.Generation
 	settings, err := n.readPage(namespace, place.GetExportGeneration(), 0)
 	if err != nil {
 		return err
 	}
-	next := locktable.ImportTombstones{Guard: command.Guard, Namespace: namespace, Generation: generation}
+	next := lockcmd.ImportTombstones{Guard: command.Guard, Namespace: namespace, Generation: generation}
 	if !place.GetActivates() {
 		next.Age = n.ageOf(settings.GetExport())
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func (w *world) backUpAll() map[string][]byte {
@@ -36,7 +36,7 @@ func TestRestoresKeepSettings(t *testing.T) {
 			t.Run(fmt.Sprint(target, rounds), func(t *testing.T) {
 				w, _ := movedWorld(t)
 				w.release("a")
-				w.sites["east"].apply(&locktable.Freeze{Namespace: "a", Prefix: "later"})
+				w.sites["east"].apply(&lockcmd.Freeze{Namespace: "a", Prefix: "later"})
 				w.sites["east"].runJob("a", "later-job", jobHold)
 				backups := w.backUpAll()
 				w.accept(hub, moveRequest("a", target))
@@ -79,29 +79,29 @@ func TestRestoreDoesNotLengthenMinimumHolds(t *testing.T) {
 func TestOnlyTombstonesOfAnUninterruptedMoveAreContention(t *testing.T) {
 	for name, test := range map[string]struct {
 		cause func(w *world, backups map[string][]byte)
-		want  locktable.Outcome
+		want  lockcmd.Outcome
 	}{
-		"moved": {func(*world, map[string][]byte) {}, locktable.Held},
+		"moved": {func(*world, map[string][]byte) {}, lockcmd.Held},
 		"home restored": {func(w *world, backups map[string][]byte) {
 			w.restore("east", backups["east"])
-		}, locktable.Suspended},
+		}, lockcmd.Suspended},
 		"home forgotten": {func(w *world, _ map[string][]byte) {
 			w.sites["east"].down = true
 			w.accept(hub, forgetRequest("east"))
-		}, locktable.Suspended},
+		}, lockcmd.Suspended},
 		"target restored before it serves": {func(w *world, backups map[string][]byte) {
 			w.release("a")
 			w.accept(hub, moveRequest("a", "west"))
 			w.runUntilCommitted()
 			w.restore("west", backups["west"])
-		}, locktable.Suspended},
+		}, lockcmd.Suspended},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, backups := movedWorld(t)
 			test.cause(w, backups)
 			w.run(holderTTL + 2*time.Second)
-			result := w.home("a").apply(&locktable.Acquire{
-				Namespace: "a", TTL: holderTTL.Milliseconds(), Claims: []locktable.Claim{{Name: jobs[0], Mode: locktable.X}},
+			result := w.home("a").apply(&lockcmd.Acquire{
+				Namespace: "a", TTL: holderTTL.Milliseconds(), Claims: []lockcmd.Claim{{Name: jobs[0], Mode: lockcmd.X}},
 			})
 			if result.Outcome != test.want {
 				w.fatalf("got %v, want %v", result.Outcome, test.want)
@@ -132,7 +132,7 @@ func TestUnneededPagesAreDeleted(t *testing.T) {
 
 	w.release("a")
 	w.accept(hub, moveRequest("a", "west"))
-	w.runUntil(locktable.Sealed)
+	w.runUntil(lockcmd.Sealed)
 	w.sites["west"].down = true
 	w.run(responseTimeout + time.Second)
 	w.sites["west"].down = false

@@ -9,7 +9,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
@@ -43,18 +43,18 @@ func isAuditRecord(batch proposer.Batch) bool {
 	if len(batch.Commands) != 1 {
 		return false
 	}
-	_, ok := batch.Commands[0].(*locktable.RecordAction)
+	_, ok := batch.Commands[0].(*lockcmd.RecordAction)
 	return ok
 }
 
 // admit returns nil when the leader may propose the commands of a client. Reads and administration wait only for the
 // first check, so that an operator can reach a member whose directory is down.
-func (n *Node) admit(ctx context.Context, commands ...locktable.Command) error {
+func (n *Node) admit(ctx context.Context, commands ...lockcmd.Command) error {
 	if err := n.enable(ctx); err != nil || !n.isUnconfirmed(n.Local.AdmissionState().Sharding) {
 		return err
 	}
 	blocked := func() bool {
-		return slices.ContainsFunc(commands, func(c locktable.Command) bool { return mayUseLocks(n.Local.AdmissionState(), c) })
+		return slices.ContainsFunc(commands, func(c lockcmd.Command) bool { return mayUseLocks(n.Local.AdmissionState(), c) })
 	}
 	n.awaitConfirmation(ctx, func() bool { return blocked() || len(n.Directory) > 0 && !n.checked.Load() })
 	if blocked() {
@@ -65,11 +65,11 @@ func (n *Node) admit(ctx context.Context, commands ...locktable.Command) error {
 
 // mayUseLocks reports whether a command can grant a lock, or make a client trust one for longer. The table itself
 // refuses new sessions in a namespace that it does not serve.
-func mayUseLocks(state *locktable.AdmissionState, command locktable.Command) bool {
+func mayUseLocks(state *lockcmd.AdmissionState, command lockcmd.Command) bool {
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands have the session in their subject
-	case *locktable.OpenSession:
+	case *lockcmd.OpenSession:
 		return state.Serves(c.Namespace)
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		return c.Session != 0 || state.Serves(c.Namespace)
 	}
 	return command.Subject().Session != 0

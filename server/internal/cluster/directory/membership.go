@@ -8,6 +8,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A member that has been down may have been declared lost, or reverted to an older copy (HF-31.10, HF-31.16). The
@@ -29,9 +30,9 @@ type Confirmation interface {
 // resumption is where the log of an unconfirmed member stood when its leader first asked.
 type resumption struct{ term, index uint64 }
 
-func isMember(s locktable.Sharding) bool { return s.Enabled() && !s.IsDirectory }
+func isMember(s lockcmd.Sharding) bool { return s.Enabled() && !s.IsDirectory }
 
-func (n *Node) isUnconfirmed(s locktable.Sharding) bool {
+func (n *Node) isUnconfirmed(s lockcmd.Sharding) bool {
 	return (isMember(s) || s.IsDirectory && len(n.Clusters) > 0) && !n.Confirmation.Confirmed()
 }
 
@@ -152,7 +153,7 @@ func (n *Node) askDirectory(ctx context.Context, s state, unconfirmed bool) (*di
 	req := &dirv1.CheckMembershipRequest{Name: s.Name, Cluster: s.self, Directory: s.attachedTo(), Unconfirmed: unconfirmed}
 	n.Local.View(func(t *locktable.Table) {
 		for _, p := range t.Placements() {
-			if p.State < locktable.Sealed {
+			if p.State < lockcmd.Sealed {
 				req.Serving = append(req.Serving, &dirv1.Placement{Namespace: p.Namespace, Generation: p.Generation})
 			}
 		}

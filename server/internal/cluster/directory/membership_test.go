@@ -9,6 +9,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -31,7 +32,7 @@ func (c *cluster) wantAdmitted(want bool) {
 	t := c.world.t
 	t.Helper()
 	c.node.checkMembership(t.Context())
-	for _, command := range []locktable.Command{&locktable.Acquire{Namespace: "a"}, &locktable.OpenSession{Namespace: "a"}, &locktable.RenewSession{Session: 1}} {
+	for _, command := range []lockcmd.Command{&lockcmd.Acquire{Namespace: "a"}, &lockcmd.OpenSession{Namespace: "a"}, &lockcmd.RenewSession{Session: 1}} {
 		if err := c.node.admit(t.Context(), command); want != (err == nil) || !want && apierror.Detail(err).GetReason() != apierror.NamespaceUnavailable {
 			c.world.fatalf("%T: got %v, want admitted = %t", command, err, want)
 		}
@@ -55,7 +56,7 @@ func TestMemberThatWasDownWaitsForDirectory(t *testing.T) {
 				if east.node.describe().GetReconciled() || east.node.countUnreconciled(east.node.load()) != 1 {
 					t.Error("the status or the metric does not report the member")
 				}
-				for _, commands := range [][]locktable.Command{nil, {&locktable.RevokeToken{}}, {&locktable.Acquire{Namespace: "elsewhere"}}} {
+				for _, commands := range [][]lockcmd.Command{nil, {&lockcmd.RevokeToken{}}, {&lockcmd.Acquire{Namespace: "elsewhere"}}} {
 					if err := east.node.admit(t.Context(), commands...); err != nil {
 						t.Errorf("%v: got %v, want no error", commands, err)
 					}

@@ -20,6 +20,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -28,7 +29,7 @@ type Local interface {
 	// View calls read with the local lock table, which may be stale.
 	View(read func(*locktable.Table))
 	// AdmissionState returns a part of that table without locking it.
-	AdmissionState() *locktable.AdmissionState
+	AdmissionState() *lockcmd.AdmissionState
 	// Term returns the current Raft term.
 	Term() uint64
 	// Barrier succeeds if this node is still the leader, so that its table has every earlier command.
@@ -40,7 +41,7 @@ type Local interface {
 	// IsLeader reports whether this node accepts commands.
 	IsLeader() bool
 	// Submit commits a command. After an error, the command may still be applied.
-	Submit(ctx context.Context, command locktable.Command) (locktable.Result, error)
+	Submit(ctx context.Context, command lockcmd.Command) (lockcmd.Result, error)
 	// Audit runs an action and records it in the audit log. The empty principal stands for this node.
 	Audit(ctx context.Context, principal, action, target string, run func() error) error
 }
@@ -147,7 +148,7 @@ func (n *Node) enable(ctx context.Context) error {
 		return nil
 	}
 	if n.load().Name == "" {
-		if _, err := n.Local.Submit(ctx, &locktable.EnableSharding{Name: n.Name, IsDirectory: len(n.Clusters) > 0}); err != nil {
+		if _, err := n.Local.Submit(ctx, &lockcmd.EnableSharding{Name: n.Name, IsDirectory: len(n.Clusters) > 0}); err != nil {
 			return err
 		}
 	}
@@ -195,14 +196,14 @@ func call[Response proto.Message](ctx context.Context, n *Node, s state, name st
 }
 
 // submit commits a command, and turns its rejection into an error.
-func (n *Node) submit(ctx context.Context, command locktable.Command) error {
+func (n *Node) submit(ctx context.Context, command lockcmd.Command) error {
 	result, err := n.Local.Submit(ctx, command)
 	switch {
-	case err != nil || result.Outcome != locktable.Rejected:
+	case err != nil || result.Outcome != lockcmd.Rejected:
 		return err
-	case result.Rejection == locktable.RevisionMismatch:
+	case result.Rejection == lockcmd.RevisionMismatch:
 		return errConflict
-	case result.Rejection == locktable.WrongIncarnation:
+	case result.Rejection == lockcmd.WrongIncarnation:
 		return errWrongIncarnation
 	case result.Err != nil:
 		return refusef("%v", result.Err)

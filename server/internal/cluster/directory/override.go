@@ -14,6 +14,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
@@ -154,11 +155,11 @@ func (n *Node) firstSeen(loss *dirv1.Loss) time.Time {
 // takeOver gives the directory cluster what a lost cluster had. All tokens and generations of the lost
 // cluster are below those of epoch.
 func takeOver(d *dirv1.Directory, lost string, epoch uint32) {
-	if locktable.IsV0Token(d.GetTokenFloor()) {
-		d.TokenFloor = max(d.GetTokenFloor(), locktable.FirstV0Token(epoch))
+	if lockcmd.IsV0Token(d.GetTokenFloor()) {
+		d.TokenFloor = max(d.GetTokenFloor(), lockcmd.FirstV0Token(epoch))
 	}
 	d.Clusters[lost].Pinned, d.Clusters[lost].Loss.Settled = nil, true
-	d.TokenFloor = max(d.GetTokenFloor(), uint64(locktable.FirstToken(epoch)))
+	d.TokenFloor = max(d.GetTokenFloor(), uint64(lockcmd.FirstToken(epoch)))
 	if lost == d.GetName() {
 		d.Replaces, d.BaseGeneration = true, max(d.GetBaseGeneration(), uint64(epoch)<<generationShift)
 		return
@@ -189,7 +190,7 @@ func (n *Node) forceReconcile(ctx context.Context, req *v1.ForceReconcileRequest
 		return invalidf("cluster", "namespace %s has moved from %s to %s, so both would grant its locks; wait for the reconciliation, which 'holdfast namespace list' explains",
 			p.GetNamespace(), s.Name, p.GetHome())
 	}
-	if err := n.submit(ctx, &locktable.Reconcile{Guard: s.guard(), TokenFloor: s.dir.GetTokenFloor()}); err != nil {
+	if err := n.submit(ctx, &lockcmd.Reconcile{Guard: s.guard(), TokenFloor: s.dir.GetTokenFloor()}); err != nil {
 		return err
 	}
 	n.Confirmation.Confirm()
@@ -211,7 +212,7 @@ func (n *Node) findDeparted(ctx context.Context, s state) (departed *dirv1.Place
 	n.Local.View(func(t *locktable.Table) {
 		for _, name := range sortedKeys(all) {
 			for _, p := range all[name].GetPlacements() {
-				if own := t.Placement(p.GetNamespace()); own.State < locktable.Sealed && p.GetGeneration() > own.Generation {
+				if own := t.Placement(p.GetNamespace()); own.State < lockcmd.Sealed && p.GetGeneration() > own.Generation {
 					if p.GetState() < sealed {
 						departed = &dirv1.Placement{Namespace: p.GetNamespace(), Home: name}
 					} else if p.GetHome() != s.Name {

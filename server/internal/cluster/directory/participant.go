@@ -7,6 +7,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 )
 
@@ -23,9 +24,9 @@ const (
 )
 
 // The two types list the same states in the same order.
-func tableState(s dirv1.State) locktable.PlacementState { return locktable.PlacementState(s - serving) }
+func tableState(s dirv1.State) lockcmd.PlacementState { return lockcmd.PlacementState(s - serving) }
 
-func reportPlacement(p locktable.Placement) *dirv1.Placement {
+func reportPlacement(p lockcmd.Placement) *dirv1.Placement {
 	return &dirv1.Placement{Namespace: p.Namespace, Generation: p.Generation, Home: p.Home, State: serving + dirv1.State(p.State)}
 }
 
@@ -68,13 +69,13 @@ func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest)
 	if current := t.AdmissionState(); req.KnownPolicyRevision != nil && req.GetKnownPolicyRevision() != current.Revision {
 		report.Policy, report.PolicyRevision = policyproto.ToProto(current.Policy.Document()), current.Revision
 	}
-	placements := []locktable.Placement{t.Placement(req.GetNamespace())}
+	placements := []lockcmd.Placement{t.Placement(req.GetNamespace())}
 	if req.GetNamespace() == "" {
 		placements = t.Placements()
 	}
 	for _, p := range placements {
 		out := reportPlacement(p)
-		if req.GetNamespace() != "" || p.State > locktable.Serving && p.State < locktable.Away {
+		if req.GetNamespace() != "" || p.State > lockcmd.Serving && p.State < lockcmd.Away {
 			grants, tombstones := t.Remaining(p.Namespace)
 			out.Grants, out.Tombstones = uint32(grants), uint32(tombstones)
 		}
@@ -103,7 +104,7 @@ func (n *Node) answerQuery(t *locktable.Table, req *dirv1.InspectRequest, report
 			return refusef("cannot import %s: %v; make room there, or choose another cluster", namespace, err)
 		}
 	case *dirv1.InspectRequest_TombstonesAfter:
-		page := t.ExportTombstones(namespace, locktable.GrantID(query.TombstonesAfter), n.pageBytes)
+		page := t.ExportTombstones(namespace, lockcmd.GrantID(query.TombstonesAfter), n.pageBytes)
 		report.Page, report.LastTombstone, report.LongestTombstoneMs = page.Data, int64(page.Last), page.Longest
 	case *dirv1.InspectRequest_StoredPage:
 		page, err := pageOf(t, namespace, 0, query.StoredPage)
@@ -133,8 +134,8 @@ func (n *Node) apply(ctx context.Context, principal string, req *dirv1.ApplyRequ
 	return &dirv1.ApplyResponse{NextPage: next}, err
 }
 
-func (n *Node) change(ctx context.Context, s state, guard locktable.IncarnationGuard, principal string, req *dirv1.ApplyRequest) error {
-	commit := func(action, target string, command locktable.Command) error {
+func (n *Node) change(ctx context.Context, s state, guard lockcmd.IncarnationGuard, principal string, req *dirv1.ApplyRequest) error {
+	commit := func(action, target string, command lockcmd.Command) error {
 		return n.Local.Audit(ctx, principal, action, target, func() error { return n.submit(ctx, command) })
 	}
 	switch change := req.GetChange().(type) {
@@ -143,19 +144,19 @@ func (n *Node) change(ctx context.Context, s state, guard locktable.IncarnationG
 			return err
 		}
 		return commit("sharding.attach", fmt.Sprintf("%s in epoch %d", guard.DirectoryID, guard.DirectoryEpoch),
-			&locktable.AttachDirectory{Guard: s.guard(), DirectoryID: guard.DirectoryID, DirectoryEpoch: guard.DirectoryEpoch})
+			&lockcmd.AttachDirectory{Guard: s.guard(), DirectoryID: guard.DirectoryID, DirectoryEpoch: guard.DirectoryEpoch})
 	case *dirv1.ApplyRequest_Place:
 		p := change.Place.GetPlacement()
 		target := fmt.Sprintf("%s %v in generation %d", p.GetNamespace(), tableState(p.GetState()), p.GetGeneration())
 		return n.Local.Audit(ctx, principal, "sharding.place", target, func() error { return n.setPlacement(ctx, guard, change.Place) })
 	case *dirv1.ApplyRequest_Reconcile:
-		return commit("sharding.reconcile", s.Name, &locktable.Reconcile{Guard: guard, TokenFloor: change.Reconcile.GetTokenFloor()})
+		return commit("sharding.reconcile", s.Name, &lockcmd.Reconcile{Guard: guard, TokenFloor: change.Reconcile.GetTokenFloor()})
 	case *dirv1.ApplyRequest_Tokens:
 		tokens, err := decompress(change.Tokens)
 		if err != nil {
 			return invalidf("tokens", "%v", err)
 		}
-		return commit("sharding.sync_tokens", s.Name, &locktable.SyncTokens{Guard: guard, Tokens: tokens})
+		return commit("sharding.sync_tokens", s.Name, &lockcmd.SyncTokens{Guard: guard, Tokens: tokens})
 	case *dirv1.ApplyRequest_Copy:
 		if s.IsDirectory || guard != s.guard() {
 			return errWrongIncarnation
@@ -170,13 +171,13 @@ func (n *Node) change(ctx context.Context, s state, guard locktable.IncarnationG
 
 // setPlacement decides by the cluster's own record whether to import, because the coordinator's report may be
 // stale, and the export must not replace settings that are in use.
-func (n *Node) setPlacement(ctx context.Context, guard locktable.IncarnationGuard, place *dirv1.Place) error {
+func (n *Node) setPlacement(ctx context.Context, guard lockcmd.IncarnationGuard, place *dirv1.Place) error {
 	p := place.GetPlacement()
-	command := &locktable.SetPlacement{
+	command := &lockcmd.SetPlacement{
 		Guard: guard, TokenFloor: place.GetTokenFloor(),
-		Placement: locktable.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: tableState(p.GetState()), Home: p.GetHome()},
+		Placement: lockcmd.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: tableState(p.GetState()), Home: p.GetHome()},
 	}
-	var have locktable.Placement
+	var have lockcmd.Placement
 	n.Local.View(func(t *locktable.Table) { have = t.Placement(p.GetNamespace()) })
 	if command.Placement.After(have) && lacksSettings(reportPlacement(have), place.GetExportGeneration()) {
 		return n.importExport(ctx, command, place)

@@ -13,6 +13,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // pollResult is what the coordinator remembers of its last poll of a cluster.
@@ -239,7 +240,7 @@ func (r *round) adoptTokenCounter(ctx context.Context) error {
 	case !r.state.Reconciled:
 		return errors.New("waiting for the directory cluster to be reconciled")
 	}
-	return r.node.submit(ctx, &locktable.Reconcile{Guard: r.state.guard(), TokenFloor: r.report.GetTokenCounter()})
+	return r.node.submit(ctx, &lockcmd.Reconcile{Guard: r.state.guard(), TokenFloor: r.report.GetTokenCounter()})
 }
 
 // placements returns the reported records, followed by the implicit ones of other listed namespaces.

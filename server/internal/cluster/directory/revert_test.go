@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // revertHub starts the directory cluster from a copy of its disks, and expects that it may stop.
@@ -42,7 +42,7 @@ func TestMembersRevealRevertedDirectory(t *testing.T) {
 				w.refuse(hub, moveRequest("b", "east"), "grants no locks")
 				w.run(time.Second)
 				w.wantText(c.diverged, test.evidence)
-				w.wantText(errorText(c.node.admit(t.Context(), &locktable.Acquire{Namespace: "b"})), "grants no locks")
+				w.wantText(errorText(c.node.admit(t.Context(), &lockcmd.Acquire{Namespace: "b"})), "grants no locks")
 
 				w.restore(hub, c.backup())
 				w.run(2 * holderTTL)
@@ -100,7 +100,7 @@ func TestRestartedDirectoryNeedsNoMember(t *testing.T) {
 		w.sites["east"].down = steps%2 == 0
 		c := w.boot(hub, w.sites[hub].backup())
 		w.run(busyInterval)
-		if err := c.node.admit(t.Context(), &locktable.Acquire{Namespace: "b"}); err != nil {
+		if err := c.node.admit(t.Context(), &lockcmd.Acquire{Namespace: "b"}); err != nil {
 			w.fatalf("after %d steps: %v", steps, err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // movedWorld returns running clusters, in which namespace a has moved to east, and their backups from
@@ -72,8 +72,8 @@ func (w *world) wantPhase(want v1.MovePhase) *v1.NamespaceMove {
 // HF-31.2
 func TestBusyClusterBecomesDirectoryWithoutMembers(t *testing.T) {
 	w := newWorld(t, 0)
-	w.sites[hub].apply(&locktable.OpenSession{Namespace: "a", TTL: 60_000})
-	w.sites["east"].apply(&locktable.OpenSession{Namespace: "a", TTL: 60_000})
+	w.sites[hub].apply(&lockcmd.OpenSession{Namespace: "a", TTL: 60_000})
+	w.sites["east"].apply(&lockcmd.OpenSession{Namespace: "a", TTL: 60_000})
 	w.run(time.Second)
 	w.wantText(w.status().GetError(), "cluster east: a cluster with sessions cannot become a member")
 	w.sites["east"].down = true
@@ -324,10 +324,10 @@ func TestTokensReachMembers(t *testing.T) {
 			w.fatalf("west has the token: %v, want %v", got, want)
 		}
 	}
-	w.sites[hub].apply(&locktable.CreateToken{ID: "id", Name: "app", ExpiresAt: 1})
+	w.sites[hub].apply(&lockcmd.CreateToken{ID: "id", Name: "app", ExpiresAt: 1})
 	check(true)
 	backup := w.sites["west"].backup()
-	w.sites[hub].apply(&locktable.RevokeToken{ID: "id"})
+	w.sites[hub].apply(&lockcmd.RevokeToken{ID: "id"})
 	check(false)
 	w.restore("west", backup)
 	check(false)
@@ -338,7 +338,7 @@ func TestTokensRiseWhenUsedClusterJoins(t *testing.T) {
 	for _, afterSurvey := range []bool{false, true} {
 		w := newWorld(t, 0)
 		directory, west := w.sites[hub], w.sites["west"]
-		directory.apply(&locktable.OpenSession{Namespace: "b", TTL: 60_000})
+		directory.apply(&lockcmd.OpenSession{Namespace: "b", TTL: 60_000})
 		if afterSurvey {
 			delete(directory.node.Clusters, "west")
 			w.run(time.Second)

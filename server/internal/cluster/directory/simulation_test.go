@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var seeds = flag.Uint64("seeds", 60, "number of simulations to run")
@@ -161,7 +162,7 @@ func (s *simulation) act() {
 	case roll < 920:
 		s.advance(time.Duration(s.rng.IntN(400)) * time.Millisecond)
 	case roll < 923:
-		s.sites[name].apply(&locktable.SetMemoryFull{Full: s.rng.IntN(4) == 0})
+		s.sites[name].apply(&lockcmd.SetMemoryFull{Full: s.rng.IntN(4) == 0})
 	case roll < 965:
 		req := moveRequest(namespace, name)
 		req.Revoke = s.rng.IntN(2) == 0
@@ -232,7 +233,7 @@ func (s *simulation) followAdvice() {
 func (s *simulation) heal() {
 	for _, name := range clusterNames {
 		s.sites[name].setPolicyFull(false)
-		s.sites[name].apply(&locktable.SetMemoryFull{})
+		s.sites[name].apply(&lockcmd.SetMemoryFull{})
 	}
 	for range 30 {
 		s.coordinate(s.sites[hub], time.Second)

@@ -11,6 +11,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // describe implements GetDirectory.
@@ -51,7 +52,7 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 // describeStranded says whether a member that is not polled keeps a moving namespace out of service.
 func (n *Node) describeStranded(s state, namespace string) (problem string) {
 	n.Local.View(func(t *locktable.Table) {
-		if state := t.Placement(namespace).State; state == locktable.Sealed || state == locktable.Away && entryOf(s.dir, namespace).GetHome() == s.Name {
+		if state := t.Placement(namespace).State; state == lockcmd.Sealed || state == lockcmd.Away && entryOf(s.dir, namespace).GetHome() == s.Name {
 			problem = "the namespace is unavailable until the directory cluster reaches cluster " + s.Name
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // directoryKey is the record of the directory in the lock table, and of a member's copy.
@@ -23,7 +24,7 @@ type storedDirectory struct {
 
 // state is a consistent view of the local table. It may be arbitrarily stale.
 type state struct {
-	locktable.Sharding
+	lockcmd.Sharding
 	storedDirectory
 	self *dirv1.Incarnation
 }
@@ -57,7 +58,7 @@ func (s state) attachedTo() *dirv1.Incarnation {
 	return &dirv1.Incarnation{ClusterId: s.DirectoryID, Epoch: s.DirectoryEpoch}
 }
 
-func (s state) guard() locktable.IncarnationGuard { return guardOf(s.self, s.attachedTo()) }
+func (s state) guard() lockcmd.IncarnationGuard { return guardOf(s.self, s.attachedTo()) }
 
 // locate returns the address of another cluster, or nil.
 func (s state) locate(name string) *v1.NamespaceHome {
@@ -68,8 +69,8 @@ func (s state) locate(name string) *v1.NamespaceHome {
 	return &v1.NamespaceHome{Cluster: name, ClusterId: c.GetPinned().GetClusterId(), Epoch: c.GetPinned().GetEpoch(), Endpoints: c.GetEndpoints()}
 }
 
-func guardOf(cluster, sender *dirv1.Incarnation) locktable.IncarnationGuard {
-	return locktable.IncarnationGuard{Epoch: cluster.GetEpoch(), DirectoryID: sender.GetClusterId(), DirectoryEpoch: sender.GetEpoch()}
+func guardOf(cluster, sender *dirv1.Incarnation) lockcmd.IncarnationGuard {
+	return lockcmd.IncarnationGuard{Epoch: cluster.GetEpoch(), DirectoryID: sender.GetClusterId(), DirectoryEpoch: sender.GetEpoch()}
 }
 
 func same(a, b *dirv1.Incarnation) bool {
@@ -124,7 +125,7 @@ func (n *Node) write(ctx context.Context, s state, d *dirv1.Directory, others ..
 		return err
 	}
 	records := append([]catalog.DirectoryRecord{{Key: directoryKey, Value: value}}, others...)
-	if err := n.submit(ctx, &locktable.UpdateDirectory{ExpectedRevision: s.revision, Records: records}); err != nil {
+	if err := n.submit(ctx, &lockcmd.UpdateDirectory{ExpectedRevision: s.revision, Records: records}); err != nil {
 		return err
 	}
 	n.mu.Lock()
@@ -141,7 +142,7 @@ func (n *Node) updateRecords(ctx context.Context, edit recordEdit) error {
 		if err != nil || len(records) == 0 {
 			return err
 		}
-		if err := n.submit(ctx, &locktable.UpdateDirectory{ExpectedRevision: revision, Records: records}); !errors.Is(err, errConflict) {
+		if err := n.submit(ctx, &lockcmd.UpdateDirectory{ExpectedRevision: revision, Records: records}); !errors.Is(err, errConflict) {
 			return err
 		}
 	}

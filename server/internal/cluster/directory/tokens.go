@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxTokenBytes bounds a decompressed list of API tokens. The list is compressed because a request is
@@ -16,7 +17,7 @@ const maxTokenBytes = 4 << 20
 
 // tokenExport is the compressed list of the API tokens in an immutable AdmissionState.
 type tokenExport struct {
-	auth            *locktable.AdmissionState
+	auth            *lockcmd.AdmissionState
 	raw, compressed []byte
 }
 

@@ -21,6 +21,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
@@ -65,7 +66,7 @@ type world struct {
 
 type holder struct {
 	cluster *cluster
-	grant   locktable.Result
+	grant   lockcmd.Result
 	until   time.Time // when the client stops trusting the grant
 }
 
@@ -111,7 +112,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	role := policy.Role{Name: "workers", Subjects: []string{"token:worker"}}
 	for _, namespace := range namespaces {
 		role.Rules = append(role.Rules, policy.Rule{Actions: []string{"lock"}, Namespace: namespace})
-		w.sites[hub].apply(&locktable.Freeze{Namespace: namespace, Prefix: "frozen", Reason: "test"})
+		w.sites[hub].apply(&lockcmd.Freeze{Namespace: namespace, Prefix: "frozen", Reason: "test"})
 		for _, name := range jobs {
 			w.sites[hub].runJob(namespace, name, jobHold)
 		}
@@ -122,11 +123,11 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 // runJob leaves a minimum hold.
 func (c *cluster) runJob(namespace, name string, minHold time.Duration) {
-	result := c.apply(&locktable.Acquire{
-		Namespace: namespace, TTL: holderTTL.Milliseconds(), Claims: []locktable.Claim{{Name: name, Mode: locktable.X}},
-		GrantOptions: locktable.GrantOptions{MinHold: minHold.Milliseconds()},
+	result := c.apply(&lockcmd.Acquire{
+		Namespace: namespace, TTL: holderTTL.Milliseconds(), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}},
+		GrantOptions: lockcmd.GrantOptions{MinHold: minHold.Milliseconds()},
 	})
-	c.apply(&locktable.CloseSession{Session: result.Session})
+	c.apply(&lockcmd.CloseSession{Session: result.Session})
 }
 
 // checkSettings fails if a namespace is served without what newWorld gave it.
@@ -188,7 +189,7 @@ func (w *world) replace(c *cluster) {
 func (w *world) wipe(name string) {
 	w.serial++
 	c := w.newCluster(name, locktable.New())
-	c.apply(&locktable.Bootstrap{ClusterID: name + strconv.Itoa(w.serial), SessionKey: w.rng.Uint64()})
+	c.apply(&lockcmd.Bootstrap{ClusterID: name + strconv.Itoa(w.serial), SessionKey: w.rng.Uint64()})
 	w.replace(c)
 }
 
@@ -199,7 +200,7 @@ func (w *world) recovered(name string, backup []byte) *cluster {
 	epoch := must(recovery.EpochAt(w.now))
 	w.now = w.now.Add(time.Second)
 	c := w.newCluster(name, must(locktable.Restore(bytes.NewReader(backup))))
-	if result := c.apply(&locktable.Recover{Epoch: epoch, SessionKey: w.rng.Uint64(), Grace: holderTTL.Milliseconds()}); result.Outcome == locktable.Rejected {
+	if result := c.apply(&lockcmd.Recover{Epoch: epoch, SessionKey: w.rng.Uint64(), Grace: holderTTL.Milliseconds()}); result.Outcome == lockcmd.Rejected {
 		w.fatalf("cannot recover %s: %v", name, result.Rejection)
 	}
 	return c
@@ -218,15 +219,15 @@ func (c *cluster) setPolicyFull(full bool) {
 }
 
 func (c *cluster) setPolicy(document policy.Document) {
-	if result := c.apply(&locktable.SetPolicy{Policy: document}); result.Outcome != locktable.Done {
+	if result := c.apply(&lockcmd.SetPolicy{Policy: document}); result.Outcome != lockcmd.Done {
 		c.world.fatalf("cannot set the policy of %s: %+v", c.name, result)
 	}
 }
 
 // apply commits at most one command, and works off the backlog.
-func (c *cluster) apply(commands ...locktable.Command) (result locktable.Result) {
+func (c *cluster) apply(commands ...lockcmd.Command) (result lockcmd.Result) {
 	for more := true; more; commands = nil {
-		effects := c.table.Apply(locktable.Batch{Index: c.table.Index() + 1, Stamp: c.world.now.Sub(c.origin).Milliseconds(), Commands: commands})
+		effects := c.table.Apply(lockcmd.Batch{Index: c.table.Index() + 1, Stamp: c.world.now.Sub(c.origin).Milliseconds(), Commands: commands})
 		more = effects.Backlog
 		if len(commands) > 0 {
 			result = effects.Results[0]
@@ -237,7 +238,7 @@ func (c *cluster) apply(commands ...locktable.Command) (result locktable.Result)
 
 func (c *cluster) View(read func(*locktable.Table)) { read(c.table) }
 
-func (c *cluster) AdmissionState() *locktable.AdmissionState { return c.table.AdmissionState() }
+func (c *cluster) AdmissionState() *lockcmd.AdmissionState { return c.table.AdmissionState() }
 
 func (c *cluster) IsLeader() bool  { return true }
 func (c *cluster) Term() uint64    { return 1 }
@@ -263,13 +264,13 @@ func (c *cluster) Diverged(_ context.Context, evidence string) {
 	c.diverged = evidence
 }
 
-func (c *cluster) Submit(_ context.Context, command locktable.Command) (result locktable.Result, err error) {
+func (c *cluster) Submit(_ context.Context, command lockcmd.Command) (result lockcmd.Result, err error) {
 	if !c.world.travel() || c.down {
 		return result, errLost
 	}
 	result = c.apply(command)
 	if !c.world.travel() {
-		return locktable.Result{}, errLost
+		return lockcmd.Result{}, errLost
 	}
 	return result, nil
 }
@@ -368,10 +369,10 @@ func (w *world) advance(d time.Duration) {
 func (w *world) acquire(c *cluster, namespace string) bool {
 	must(0, c.node.enable(w.t.Context()))
 	w.serial++
-	result := c.apply(&locktable.Acquire{
-		Namespace: namespace, TTL: holderTTL.Milliseconds(), Nonce: strconv.Itoa(w.serial), Claims: []locktable.Claim{{Name: "lock", Mode: locktable.X}},
+	result := c.apply(&lockcmd.Acquire{
+		Namespace: namespace, TTL: holderTTL.Milliseconds(), Nonce: strconv.Itoa(w.serial), Claims: []lockcmd.Claim{{Name: "lock", Mode: lockcmd.X}},
 	})
-	if result.Outcome != locktable.Granted {
+	if result.Outcome != lockcmd.Granted {
 		return false
 	}
 	if last := w.holders[namespace]; w.now.Before(last.until) {
@@ -385,7 +386,7 @@ func (w *world) acquire(c *cluster, namespace string) bool {
 
 func (w *world) release(namespace string) {
 	if h := w.holders[namespace]; w.now.Before(h.until) && !h.cluster.down {
-		h.cluster.apply(&locktable.CloseSession{Session: h.grant.Session})
+		h.cluster.apply(&lockcmd.CloseSession{Session: h.grant.Session})
 		h.until = w.now
 		w.holders[namespace] = h
 	}
@@ -394,7 +395,7 @@ func (w *world) release(namespace string) {
 // home returns the only cluster that serves a namespace, or nil.
 func (w *world) home(namespace string) (home *cluster) {
 	for _, c := range w.clusters() {
-		if c.table.Sharding().Reconciled && c.table.Placement(namespace).State < locktable.Sealed {
+		if c.table.Sharding().Reconciled && c.table.Placement(namespace).State < lockcmd.Sealed {
 			if home != nil {
 				w.fatalf("two homes: %s and %s both serve %s", home.name, c.name, namespace)
 			}

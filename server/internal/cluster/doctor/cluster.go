@@ -9,7 +9,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -153,7 +153,7 @@ func (e *exam) recovery() bool {
 	if remaining > 0 {
 		e.report(Warning, "blocking acquires continue when the grace period ends; "+activity.EndGraceHint,
 			"%s, so a grace period blocks all grants for another %s",
-			activity.GraceReason(locktable.GraceCause(e.status.GetGraceCause())), remaining.Round(time.Second))
+			activity.GraceReason(lockcmd.GraceCause(e.status.GetGraceCause())), remaining.Round(time.Second))
 	}
 	return remaining > 0
 }

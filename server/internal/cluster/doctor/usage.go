@@ -15,6 +15,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -76,9 +77,9 @@ type sampler struct {
 }
 
 type quotaKey struct {
-	scope    locktable.QuotaScope
+	scope    lockcmd.QuotaScope
 	quota    string
-	resource locktable.Resource
+	resource lockcmd.Resource
 }
 
 // take samples the disks and the memory.
@@ -163,7 +164,7 @@ func (d *Doctor) tokens(now time.Time) (tokens []Token) {
 	if !d.config.Authenticates {
 		return nil
 	}
-	var state *locktable.AdmissionState
+	var state *lockcmd.AdmissionState
 	d.config.Node.View(func(t *locktable.Table) { state = t.AdmissionState() })
 	latest := map[string]int64{}
 	for token := range state.Tokens.All {

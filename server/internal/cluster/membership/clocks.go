@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/term"
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
@@ -63,7 +63,7 @@ func (m *Manager) termMembers() (members []term.Member) {
 			MaxVersion: known.GetSemanticsVersionMax(), Clock: known.clock(),
 		}
 		if member.ID == m.node.ID() {
-			out = term.Member{Voter: member.Voter, Up: true, MaxVersion: locktable.MaxSemanticsVersion, Clock: time.Now()}
+			out = term.Member{Voter: member.Voter, Up: true, MaxVersion: lockcmd.MaxSemanticsVersion, Clock: time.Now()}
 		}
 		members = append(members, out)
 	}

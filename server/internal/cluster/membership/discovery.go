@@ -18,7 +18,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
@@ -100,7 +100,7 @@ func (d *Discovery) describe(state *discoveryState) *peerv1.DescribeResponse {
 		BootstrapExpect: uint32(d.config.BootstrapExpect),
 		CandidateIds:    state.candidates,
 
-		SemanticsVersionMax: locktable.MaxSemanticsVersion,
+		SemanticsVersionMax: lockcmd.MaxSemanticsVersion,
 		ClockMicros:         time.Now().UnixMicro(),
 	}
 }

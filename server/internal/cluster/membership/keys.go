@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership/nodekeys"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 )
 
@@ -120,7 +121,7 @@ func (m *Manager) updateKeys(ctx context.Context, edit func(nodekeys.Registry) n
 		}
 		next.Serial++
 		records := []catalog.DirectoryRecord{{Key: nodeKeysRecord, Value: next.Encode()}}
-		if err := m.config.Submit(ctx, &locktable.UpdateDirectory{ExpectedRevision: revision, Records: records}); err != nil {
+		if err := m.config.Submit(ctx, &lockcmd.UpdateDirectory{ExpectedRevision: revision, Records: records}); err != nil {
 			return err
 		}
 	}

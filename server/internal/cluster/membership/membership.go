@@ -20,7 +20,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership/nodekeys"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -63,7 +63,7 @@ type Config struct {
 	// IsLeader reports whether this node is the leader and accepts commands.
 	IsLeader func() bool
 	// Submit proposes a command on the node's own behalf and waits until it is applied.
-	Submit func(context.Context, locktable.Command) error
+	Submit func(context.Context, lockcmd.Command) error
 	// RecordAction calls run, and records it in the audit log as an action of this node.
 	RecordAction func(ctx context.Context, action, target string, run func() error) error
 	// OnFatal receives an error because of which the node must stop. It must not block.

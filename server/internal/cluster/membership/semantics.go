@@ -5,6 +5,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // upgradeSemantics activates the highest semantics version that all members support (HF-10.7). It
@@ -31,11 +32,11 @@ func (m *Manager) upgradeSemantics(ctx context.Context) {
 		}
 		others = append(others, known.DescribeResponse)
 	}
-	version := commonSemantics(locktable.MaxSemanticsVersion, others)
+	version := commonSemantics(lockcmd.MaxSemanticsVersion, others)
 	if version <= current {
 		return
 	}
-	if err := m.config.Submit(ctx, &locktable.SetSemantics{Version: version}); err != nil {
+	if err := m.config.Submit(ctx, &lockcmd.SetSemantics{Version: version}); err != nil {
 		m.log.Info("failed to upgrade semantics version; retrying", "from", current, "to", version, "error", err)
 		return
 	}

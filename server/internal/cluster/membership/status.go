@@ -9,7 +9,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
@@ -33,7 +33,7 @@ func (m *Manager) Describe(req *peerv1.DescribeRequest) *peerv1.DescribeResponse
 		NodeId:              m.node.ID(),
 		ClientUrl:           m.config.ClientURL,
 		AppliedIndex:        m.node.AppliedIndex(),
-		SemanticsVersionMax: locktable.MaxSemanticsVersion,
+		SemanticsVersionMax: lockcmd.MaxSemanticsVersion,
 		ClockMicros:         time.Now().UnixMicro(),
 		ServerVersion:       m.config.Version,
 		Zone:                m.config.Zone,
@@ -98,7 +98,7 @@ func (m *Manager) memberStatus(member raftnode.Member, own Report) *v1.Member {
 	if member.ID == m.node.ID() {
 		out.ClientUrl, out.Reachable, out.AppliedIndex = m.config.ClientURL, true, m.node.AppliedIndex()
 		out.Standby = own.Standby
-		out.Zone, out.ServerVersion, out.MaxSemanticsVersion = m.config.Zone, m.config.Version, locktable.MaxSemanticsVersion
+		out.Zone, out.ServerVersion, out.MaxSemanticsVersion = m.config.Zone, m.config.Version, lockcmd.MaxSemanticsVersion
 		out.Health, out.ClockOffset = own.Health, durationpb.New(0)
 		return out
 	}

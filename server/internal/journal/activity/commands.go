@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -13,7 +13,7 @@ import (
 type object = map[string]any
 
 // command adds the record of a command, if it needs one. events are those at its offset.
-func (d *Deriver) command(c locktable.Command, result *locktable.Result, events []locktable.Event) {
+func (d *Deriver) command(c lockcmd.Command, result *lockcmd.Result, events []lockcmd.Event) {
 	subject := c.Subject()
 	namespace := cmp.Or(result.Namespace, subject.Namespace)
 	category, claims := Denials, claimsOf(c, result)
@@ -34,23 +34,23 @@ func (d *Deriver) command(c locktable.Command, result *locktable.Result, events 
 	d.describeCommand(r, c, result, events)
 }
 
-func isDenied(r *locktable.Result) bool {
-	return r.Rejection == locktable.AccessDenied || r.Rejection == locktable.PermissionDenied
+func isDenied(r *lockcmd.Result) bool {
+	return r.Rejection == lockcmd.AccessDenied || r.Rejection == lockcmd.PermissionDenied
 }
 
 // unauthorized reports whether a rejected lock operation names a lock or a namespace that its sender
 // may not use, and returns the first such lock (HF-17.2). The rejection itself does not tell, because
 // sessions and request IDs are checked before permissions. The namespace of an unknown or foreign
 // session is empty, so only a rule for all namespaces allows its names.
-func (d *Deriver) unauthorized(command locktable.Command, result *locktable.Result, namespace string) (denied []locktable.Claim, ok bool) {
-	if result.Outcome != locktable.Rejected {
+func (d *Deriver) unauthorized(command lockcmd.Command, result *lockcmd.Result, namespace string) (denied []lockcmd.Claim, ok bool) {
+	if result.Outcome != lockcmd.Rejected {
 		return nil, false
 	}
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands have no records in Locks
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		claim := c.DeniedClaim(d.policy.For(c.Sender()), namespace)
-		return []locktable.Claim{claim}, claim.Name != ""
-	case *locktable.Convert, *locktable.Release, *locktable.OpenSession:
+		return []lockcmd.Claim{claim}, claim.Name != ""
+	case *lockcmd.Convert, *lockcmd.Release, *lockcmd.OpenSession:
 		access := d.policy.For(c.Sender())
 		if name := c.Subject().Name; name != "" {
 			return claimsOf(c, result), !access.Allows(policy.Lock, namespace, name)
@@ -61,131 +61,131 @@ func (d *Deriver) unauthorized(command locktable.Command, result *locktable.Resu
 }
 
 // classify returns the category of a command's record. ok is false if it has none.
-func (d *Deriver) classify(c locktable.Command, result *locktable.Result) (category Category, ok bool) {
+func (d *Deriver) classify(c lockcmd.Command, result *lockcmd.Result) (category Category, ok bool) {
 	if isDenied(result) {
 		return Denials, true
 	}
-	failed := result.Outcome == locktable.Rejected || locktable.IsRefusal(c, result)
+	failed := result.Outcome == lockcmd.Rejected || lockcmd.IsRefusal(c, result)
 	switch c := c.(type) {
-	case *locktable.Acquire, *locktable.Convert:
+	case *lockcmd.Acquire, *lockcmd.Convert:
 		ok = failed
-	case *locktable.Release:
+	case *lockcmd.Release:
 		ok = failed || result.Grant.Depth > 0
-	case *locktable.OpenSession:
+	case *lockcmd.OpenSession:
 		ok = true
-	case *locktable.RenewSession, *locktable.Renew, *locktable.Cancel, *locktable.CloseSession:
-	case *locktable.RevokeGrant, *locktable.RevokeSession,
-		*locktable.RequestRelease, *locktable.ClearTombstone, *locktable.Freeze, *locktable.Thaw:
+	case *lockcmd.RenewSession, *lockcmd.Renew, *lockcmd.Cancel, *lockcmd.CloseSession:
+	case *lockcmd.RevokeGrant, *lockcmd.RevokeSession,
+		*lockcmd.RequestRelease, *lockcmd.ClearTombstone, *lockcmd.Freeze, *lockcmd.Thaw:
 		if failed { // a tenant can repeat these at will, so they must not displace administrative records
 			return Denials, true
 		}
 		return Admin, true
-	case *locktable.SetPolicy, *locktable.CreateToken, *locktable.RevokeToken, *locktable.RecordAction, *locktable.Bootstrap,
-		*locktable.SetLimits, *locktable.SetSemantics, *locktable.Recover, *locktable.SetMemoryFull, *locktable.EndGrace:
+	case *lockcmd.SetPolicy, *lockcmd.CreateToken, *lockcmd.RevokeToken, *lockcmd.RecordAction, *lockcmd.Bootstrap,
+		*lockcmd.SetLimits, *lockcmd.SetSemantics, *lockcmd.Recover, *lockcmd.SetMemoryFull, *lockcmd.EndGrace:
 		return Admin, true
-	case *locktable.BeginTerm:
-		return Admin, c.StartGrace != locktable.NoGrace && c.GracePeriod > 0
-	case *locktable.EnableSharding, *locktable.AttachDirectory, *locktable.SetPlacement, *locktable.Reconcile, *locktable.SyncTokens:
+	case *lockcmd.BeginTerm:
+		return Admin, c.StartGrace != lockcmd.NoGrace && c.GracePeriod > 0
+	case *lockcmd.EnableSharding, *lockcmd.AttachDirectory, *lockcmd.SetPlacement, *lockcmd.Reconcile, *lockcmd.SyncTokens:
 		return Admin, !failed // the directory retries these until they succeed
-	case *locktable.UpdateDirectory, *locktable.ImportTombstones, *locktable.SetCapacity:
+	case *lockcmd.UpdateDirectory, *lockcmd.ImportTombstones, *lockcmd.SetCapacity:
 	}
 	return Locks, ok && d.selects(result.Namespace, claimsOf(c, result))
 }
 
 // claimsOf returns the locks that a command or its result names.
-func claimsOf(command locktable.Command, result *locktable.Result) []locktable.Claim {
-	if c, ok := command.(*locktable.Acquire); ok {
+func claimsOf(command lockcmd.Command, result *lockcmd.Result) []lockcmd.Claim {
+	if c, ok := command.(*lockcmd.Acquire); ok {
 		return c.Claims
 	}
-	if c, ok := command.(*locktable.Convert); ok && cmp.Or(c.Name, result.Name) != "" {
-		return []locktable.Claim{{Name: cmp.Or(c.Name, result.Name), Mode: c.Mode}}
+	if c, ok := command.(*lockcmd.Convert); ok && cmp.Or(c.Name, result.Name) != "" {
+		return []lockcmd.Claim{{Name: cmp.Or(c.Name, result.Name), Mode: c.Mode}}
 	}
 	return result.Grant.Claims
 }
 
 // describeCommand fills in the fields that depend on the type of command. It must never copy a
 // token's hash, a nonce or the session key.
-func (d *Deriver) describeCommand(r *Record, command locktable.Command, result *locktable.Result, events []locktable.Event) {
+func (d *Deriver) describeCommand(r *Record, command lockcmd.Command, result *lockcmd.Result, events []lockcmd.Event) {
 	switch c := command.(type) {
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		r.Action, r.Owner = actionAcquire, c.Owner
-	case *locktable.Convert:
+	case *lockcmd.Convert:
 		r.Action = actionConvert
-	case *locktable.Release:
+	case *lockcmd.Release:
 		r.Action, r.Depth = actionRelease, result.Grant.Depth
-	case *locktable.Renew:
+	case *lockcmd.Renew:
 		r.Action = "lock.renew"
-	case *locktable.Cancel:
+	case *lockcmd.Cancel:
 		r.Action = "lock.cancel"
-	case *locktable.OpenSession:
+	case *lockcmd.OpenSession:
 		r.Action = "session.open"
-		if result.Outcome == locktable.Done {
+		if result.Outcome == lockcmd.Done {
 			r.Details = Details(object{"ttl_ms": c.TTL, "metadata": c.Metadata})
 		}
-	case *locktable.RenewSession:
+	case *lockcmd.RenewSession:
 		r.Action = "session.renew"
-	case *locktable.CloseSession:
+	case *lockcmd.CloseSession:
 		r.Action = "session.close"
-	case *locktable.RevokeGrant:
+	case *lockcmd.RevokeGrant:
 		r.Action, r.Reason, r.Target = "lock.revoke", c.Reason, principalOf(result.Session, events)
-	case *locktable.RevokeSession:
+	case *lockcmd.RevokeSession:
 		r.Action, r.Reason, r.Target = "session.revoke", c.Reason, principalOf(result.Session, events)
-	case *locktable.RequestRelease:
+	case *lockcmd.RequestRelease:
 		r.Action, r.Reason, r.Target = "lock.request_release", c.Reason, principalOf(result.Session, events)
 		r.Details = Details(object{"revoke_after_ms": c.RevokeAfter})
-	case *locktable.ClearTombstone:
+	case *lockcmd.ClearTombstone:
 		r.Action, r.Target = "lock.clear_tombstone", c.Name
-	case *locktable.Freeze:
+	case *lockcmd.Freeze:
 		r.Action, r.Target, r.Reason = "lock.freeze", c.Prefix, c.Reason
-	case *locktable.Thaw:
+	case *lockcmd.Thaw:
 		r.Action, r.Target = "lock.thaw", c.Prefix
-	case *locktable.SetPolicy:
+	case *lockcmd.SetPolicy:
 		r.Action = "policy.set"
 		if result.Err != nil {
 			r.Reason = result.Err.Error()
 		}
-		if result.Outcome == locktable.Done {
+		if result.Outcome == lockcmd.Done {
 			r.Details = Details(d.setPolicy(c.Policy, result.Revision))
 		}
-	case *locktable.CreateToken:
+	case *lockcmd.CreateToken:
 		r.Action, r.Target = "token.create", c.ID
 		r.Details = Details(object{"name": c.Name, "expire_time": time.UnixMilli(c.ExpiresAt).UTC().Format(time.RFC3339)})
-	case *locktable.RevokeToken:
+	case *lockcmd.RevokeToken:
 		r.Action, r.Target = "token.revoke", c.ID
-	case *locktable.RecordAction:
+	case *lockcmd.RecordAction:
 		r.Action, r.Target, r.Result, r.Reason = c.Action, c.Target, c.Result, c.Reason
-	case *locktable.Bootstrap:
+	case *lockcmd.Bootstrap:
 		r.Action, r.Target = "cluster.bootstrap", c.ClusterID
-	case *locktable.SetLimits:
+	case *lockcmd.SetLimits:
 		r.Action, r.Details = "cluster.set_limits", Details(object{
 			"waiters_per_name": c.Limits.WaitersPerName, "grants_per_session": c.Limits.GrantsPerSession,
 			"sessions_per_principal": c.Limits.SessionsPerPrincipal,
 		})
-	case *locktable.SetSemantics:
+	case *lockcmd.SetSemantics:
 		r.Action, r.Details = "cluster.set_semantics", Details(object{"version": c.Version})
-	case *locktable.BeginTerm:
+	case *lockcmd.BeginTerm:
 		r.Action, r.Details = "cluster.start_grace", Details(object{"cause": c.StartGrace.String(), "grace_ms": c.GracePeriod})
-	case *locktable.EndGrace:
+	case *lockcmd.EndGrace:
 		r.Action, r.Details = "cluster.end_grace", Details(object{"remaining_ms": result.TTL})
-	case *locktable.Recover:
+	case *lockcmd.Recover:
 		r.Action, r.Details = "cluster.recover", Details(object{"epoch": c.Epoch})
-	case *locktable.SetMemoryFull:
+	case *lockcmd.SetMemoryFull:
 		r.Action, r.Details = "cluster.set_memory_full", Details(object{"full": c.Full})
-	case *locktable.EnableSharding:
+	case *lockcmd.EnableSharding:
 		r.Action, r.Target, r.Details = "cluster.enable_sharding", c.Name, Details(object{"directory": c.IsDirectory})
-	case *locktable.AttachDirectory:
+	case *lockcmd.AttachDirectory:
 		r.Action, r.Target, r.Details = "cluster.attach_directory", c.DirectoryID, Details(object{"epoch": c.DirectoryEpoch})
-	case *locktable.SetPlacement:
+	case *lockcmd.SetPlacement:
 		d.describePlacement(r, c.Placement, result)
-	case *locktable.Reconcile:
+	case *lockcmd.Reconcile:
 		r.Action = "cluster.reconcile"
-	case *locktable.SyncTokens:
+	case *lockcmd.SyncTokens:
 		r.Action = "token.sync"
-	case *locktable.UpdateDirectory, *locktable.ImportTombstones, *locktable.SetCapacity: // have no record
+	case *lockcmd.UpdateDirectory, *lockcmd.ImportTombstones, *lockcmd.SetCapacity: // have no record
 	}
 }
 
-func (d *Deriver) describePlacement(r *Record, p locktable.Placement, result *locktable.Result) {
+func (d *Deriver) describePlacement(r *Record, p lockcmd.Placement, result *lockcmd.Result) {
 	details := object{"state": p.State.String(), "generation": strconv.FormatUint(p.Generation, 10)}
 	if result.Policy != nil {
 		details["policy"] = d.setPolicy(result.Policy.Document(), result.Revision)
@@ -194,7 +194,7 @@ func (d *Deriver) describePlacement(r *Record, p locktable.Placement, result *lo
 }
 
 // principalOf returns the principal of a session that appears in the events, or "".
-func principalOf(session locktable.SessionID, events []locktable.Event) string {
+func principalOf(session lockcmd.SessionID, events []lockcmd.Event) string {
 	for i := range events {
 		if events[i].Session == session {
 			return events[i].Principal

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -47,7 +47,7 @@ func (d *Deriver) Restore(p *policy.Policy) { d.policy = p }
 
 // Derive returns the records of an entry that the leader appended at the given time. They are valid
 // until the next entry is applied.
-func (d *Deriver) Derive(appended time.Time, commands []locktable.Command, effects *locktable.Effects) []Record {
+func (d *Deriver) Derive(appended time.Time, commands []lockcmd.Command, effects *lockcmd.Effects) []Record {
 	d.time, d.index = appended.Truncate(time.Microsecond), effects.Index
 	d.records, d.locks = d.records[:0], d.locks[:0]
 	events := effects.Events
@@ -58,7 +58,7 @@ func (d *Deriver) Derive(appended time.Time, commands []locktable.Command, effec
 			d.event(&events[n])
 		}
 		// A replayed result already has a record, and a throttled command was not executed.
-		if result := &effects.Results[i]; result.First == 0 && result.Rejection != locktable.Throttled {
+		if result := &effects.Results[i]; result.First == 0 && result.Rejection != lockcmd.Throttled {
 			d.command(c, result, events[:n])
 		}
 		events = events[n:]
@@ -78,7 +78,7 @@ func (d *Deriver) add(category Category, principal, namespace string) *Record {
 	return &d.records[len(d.records)-1]
 }
 
-func (d *Deriver) selects(namespace string, claims []locktable.Claim) bool {
+func (d *Deriver) selects(namespace string, claims []lockcmd.Claim) bool {
 	for _, c := range claims {
 		if d.selector(d.policy, namespace, c.Name) {
 			return true
@@ -87,7 +87,7 @@ func (d *Deriver) selects(namespace string, claims []locktable.Claim) bool {
 	return len(claims) == 0 && d.selector(d.policy, namespace, "")
 }
 
-func (d *Deriver) toLocks(claims ...locktable.Claim) []Lock {
+func (d *Deriver) toLocks(claims ...lockcmd.Claim) []Lock {
 	start := len(d.locks)
 	for _, c := range claims {
 		d.locks = append(d.locks, Lock{c.Name, c.Mode.String(), c.Take})
@@ -95,8 +95,8 @@ func (d *Deriver) toLocks(claims ...locktable.Claim) []Lock {
 	return d.locks[start:]
 }
 
-func (d *Deriver) event(e *locktable.Event) {
-	if e.Kind == locktable.EventDeadlock {
+func (d *Deriver) event(e *lockcmd.Event) {
+	if e.Kind == lockcmd.EventDeadlock {
 		d.deadlock(e)
 		return
 	}
@@ -104,12 +104,12 @@ func (d *Deriver) event(e *locktable.Event) {
 	if d.selects(e.Namespace, e.Claims) || len(e.Grant.Claims) > 1 && d.selects(e.Namespace, e.Grant.Claims) {
 		d.describeEvent(Locks, e)
 	}
-	if e.Outcome == locktable.Revoked && e.Ended == locktable.NotEnded { // access was withdrawn (HF-15.3)
+	if e.Outcome == lockcmd.Revoked && e.Ended == lockcmd.NotEnded { // access was withdrawn (HF-15.3)
 		d.describeEvent(Denials, e).Result = PermissionDenied
 	}
 }
 
-func (d *Deriver) describeEvent(category Category, e *locktable.Event) *Record {
+func (d *Deriver) describeEvent(category Category, e *lockcmd.Event) *Record {
 	r := d.add(category, e.Principal, e.Namespace)
 	r.Session, r.Owner, r.Request, r.Reason = uint64(e.Session), e.Owner, e.Request, EventReason(e)
 	r.Locks, r.Grant, r.Token = d.toLocks(e.Claims...), uint64(max(e.Grant.ID, e.Converts)), uint64(e.Grant.Token)
@@ -120,32 +120,32 @@ func (d *Deriver) describeEvent(category Category, e *locktable.Event) *Record {
 	return r
 }
 
-func eventNames(e *locktable.Event) (action, result string) {
+func eventNames(e *lockcmd.Event) (action, result string) {
 	request := actionAcquire
 	if e.Converts != 0 {
 		request = actionConvert
 	}
 	//exhaustive:enforce
 	switch e.Kind {
-	case locktable.EventQueued:
-		return request, outcomeNames[locktable.Queued]
-	case locktable.EventOutcome:
+	case lockcmd.EventQueued:
+		return request, outcomeNames[lockcmd.Queued]
+	case lockcmd.EventOutcome:
 		return request, outcomeNames[e.Outcome]
-	case locktable.EventGranted:
-		return actionAcquire, outcomeNames[locktable.Granted]
-	case locktable.EventConverted:
-		return actionConvert, outcomeNames[locktable.Granted]
-	case locktable.EventGrantEnded:
-		if e.Ended == locktable.Released {
+	case lockcmd.EventGranted:
+		return actionAcquire, outcomeNames[lockcmd.Granted]
+	case lockcmd.EventConverted:
+		return actionConvert, outcomeNames[lockcmd.Granted]
+	case lockcmd.EventGrantEnded:
+		if e.Ended == lockcmd.Released {
 			return actionRelease, Done
 		}
 		return "lock.end", endNames[e.Ended]
-	case locktable.EventReleaseRequested:
+	case lockcmd.EventReleaseRequested:
 		return "lock.notify", Done
-	case locktable.EventSessionEnded:
+	case lockcmd.EventSessionEnded:
 		return "session.end", endNames[e.Ended]
-	case locktable.EventDeadlock:
-		if e.Victim == (locktable.Index{}) {
+	case lockcmd.EventDeadlock:
+		if e.Victim == (lockcmd.Index{}) {
 			return "lock.deadlock", "reordered"
 		}
 		return "lock.deadlock", "aborted"
@@ -153,13 +153,13 @@ func eventNames(e *locktable.Event) (action, result string) {
 	return "unknown", ""
 }
 
-func (d *Deriver) deadlock(e *locktable.Event) {
-	if !slices.ContainsFunc(e.Cycle, func(s locktable.CycleStep) bool { return d.selector(d.policy, e.Namespace, s.Name) }) {
+func (d *Deriver) deadlock(e *lockcmd.Event) {
+	if !slices.ContainsFunc(e.Cycle, func(s lockcmd.CycleStep) bool { return d.selector(d.policy, e.Namespace, s.Name) }) {
 		return
 	}
 	type waiter struct {
-		Session locktable.SessionID `json:"session_id,string"`
-		Owner   string              `json:"owner,omitempty"`
+		Session lockcmd.SessionID `json:"session_id,string"`
+		Owner   string            `json:"owner,omitempty"`
 	}
 	var waiters []waiter
 	r := d.add(Locks, "", e.Namespace)

@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -26,37 +27,37 @@ var (
 // script applies entries to a real table. It has the sessions a and b, and audits pay/eu.
 type script struct {
 	*testing.T
-	table   *lt.Table
+	table   *locktable.Table
 	deriver *Deriver
-	now     lt.Millis
-	results []lt.Result
+	now     lockcmd.Millis
+	results []lockcmd.Result
 	records []Record
-	a, b    lt.Caller
+	a, b    lockcmd.Caller
 }
 
 func newScript(t *testing.T) *script {
-	s := &script{T: t, table: lt.New(), deriver: NewDeriver((*policy.Policy).Audited)}
-	s.apply(&lt.Bootstrap{ClusterID: "c", SessionKey: 1}, setPolicy("pay/eu", workers),
-		&lt.OpenSession{Principal: "token:a", Namespace: "default", TTL: 1000},
-		&lt.OpenSession{Principal: "token:b", Namespace: "default", TTL: 9000},
+	s := &script{T: t, table: locktable.New(), deriver: NewDeriver((*policy.Policy).Audited)}
+	s.apply(&lockcmd.Bootstrap{ClusterID: "c", SessionKey: 1}, setPolicy("pay/eu", workers),
+		&lockcmd.OpenSession{Principal: "token:a", Namespace: "default", TTL: 1000},
+		&lockcmd.OpenSession{Principal: "token:b", Namespace: "default", TTL: 9000},
 	).want("admin cluster.bootstrap done c", "admin cert:ops policy.set done")
-	s.a = lt.Caller{Principal: "token:a", Session: s.results[2].Session}
-	s.b = lt.Caller{Principal: "token:b", Session: s.results[3].Session}
+	s.a = lockcmd.Caller{Principal: "token:a", Session: s.results[2].Session}
+	s.b = lockcmd.Caller{Principal: "token:b", Session: s.results[3].Session}
 	return s
 }
 
-func setPolicy(audited string, roles ...policy.Role) *lt.SetPolicy {
-	return &lt.SetPolicy{Principal: "cert:ops", Groups: admins, Policy: policy.Document{
+func setPolicy(audited string, roles ...policy.Role) *lockcmd.SetPolicy {
+	return &lockcmd.SetPolicy{Principal: "cert:ops", Groups: admins, Policy: policy.Document{
 		Roles: roles, Audit: []policy.AuditRule{{Namespace: "default", Prefix: audited}},
 	}}
 }
 
-func acquire(c lt.Caller, name string, wait lt.Millis) *lt.Acquire {
-	return &lt.Acquire{Caller: c, Claims: []lt.Claim{{Name: name, Mode: lt.X}}, WaitLimit: wait}
+func acquire(c lockcmd.Caller, name string, wait lockcmd.Millis) *lockcmd.Acquire {
+	return &lockcmd.Acquire{Caller: c, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: wait}
 }
 
-func (s *script) apply(commands ...lt.Command) *script {
-	effects := s.table.Apply(lt.Batch{Index: s.table.Index() + 1, Stamp: s.now, Commands: commands})
+func (s *script) apply(commands ...lockcmd.Command) *script {
+	effects := s.table.Apply(lockcmd.Batch{Index: s.table.Index() + 1, Stamp: s.now, Commands: commands})
 	s.results, s.records = effects.Results, s.deriver.Derive(time.Unix(7, 0), commands, &effects)
 	return s
 }
@@ -81,14 +82,14 @@ func TestLifeOfALock(t *testing.T) {
 	s := newScript(t)
 	s.apply(acquire(s.a, "pay/eu", 0), acquire(s.a, "pay/europe", 0)).want("locks token:a lock.acquire granted pay/eu")
 	grant := s.results[0].Grant.ID
-	s.apply(acquire(s.a, "pay/eu", 0), &lt.Release{Caller: s.a, Grant: grant}, &lt.Renew{Caller: s.a, Grant: grant}).want(
+	s.apply(acquire(s.a, "pay/eu", 0), &lockcmd.Release{Caller: s.a, Grant: grant}, &lockcmd.Renew{Caller: s.a, Grant: grant}).want(
 		"locks token:a lock.acquire granted pay/eu", "locks token:a lock.release done pay/eu")
-	s.apply(&lt.Convert{Caller: s.a, Grant: grant, Mode: lt.S}).want("locks token:a lock.convert granted pay/eu")
+	s.apply(&lockcmd.Convert{Caller: s.a, Grant: grant, Mode: lockcmd.S}).want("locks token:a lock.convert granted pay/eu")
 	s.apply(acquire(s.b, "pay", 0), acquire(s.b, "pay/eu/1", 5000)).want(
 		"locks token:b lock.acquire held pay", "locks token:b lock.acquire queued pay/eu/1")
 	s.now = 1000
 	s.apply().want("locks token:a lock.end session_expired pay/eu", "locks token:b lock.acquire granted pay/eu/1")
-	s.apply(&lt.RevokeGrant{Principal: "cert:ops", Groups: admins, Grant: lt.GrantID(s.records[1].Grant)}).want(
+	s.apply(&lockcmd.RevokeGrant{Principal: "cert:ops", Groups: admins, Grant: lockcmd.GrantID(s.records[1].Grant)}).want(
 		"locks token:b lock.end revoked pay/eu/1", "admin cert:ops lock.revoke done token:b pay/eu/1")
 }
 
@@ -103,8 +104,8 @@ func TestDeadlock(t *testing.T) {
 // HF-17.1
 func TestRetriesAddNoRecords(t *testing.T) {
 	s := newScript(t)
-	commands := []lt.Command{}
-	for i, c := range []*lt.Acquire{acquire(s.a, "pay/eu", 0), acquire(s.b, "pay/eu", 0), acquire(s.b, "pay/eu", 9), acquire(s.b, "hr", 0)} {
+	commands := []lockcmd.Command{}
+	for i, c := range []*lockcmd.Acquire{acquire(s.a, "pay/eu", 0), acquire(s.b, "pay/eu", 0), acquire(s.b, "pay/eu", 9), acquire(s.b, "hr", 0)} {
 		c.Request = uint64(i + 1)
 		commands = append(commands, c)
 	}
@@ -118,7 +119,7 @@ func TestRetriesAddNoRecords(t *testing.T) {
 // HF-17.2
 func TestDenialsAreAlwaysRecorded(t *testing.T) {
 	s := newScript(t)
-	s.apply(acquire(s.a, "hr", 0), &lt.CloseSession{Principal: "token:a", Session: s.b.Session}, &lt.SetPolicy{Principal: "token:a"}).want(
+	s.apply(acquire(s.a, "hr", 0), &lockcmd.CloseSession{Principal: "token:a", Session: s.b.Session}, &lockcmd.SetPolicy{Principal: "token:a"}).want(
 		"denials token:a lock.acquire permission_denied hr", "denials token:a session.close permission_denied",
 		"denials token:a policy.set permission_denied")
 	s.apply(acquire(s.a, "pay/us", 0), acquire(s.b, "pay/us", 500), setPolicy("pay/eu")).want(
@@ -134,15 +135,15 @@ func TestUnauthorizedNamesAreDenials(t *testing.T) {
 	first.Request = 1
 	s.apply(document, acquire(first, "pay/eu", 0))
 	grant := s.results[1].Grant.ID
-	mixed := func(c lt.Caller) *lt.Acquire {
-		return &lt.Acquire{Caller: c, Claims: []lt.Claim{{Name: "pay/us", Mode: lt.X}, {Name: "hr/1", Mode: lt.X}, {Name: "hr/2", Mode: lt.X}}}
+	mixed := func(c lockcmd.Caller) *lockcmd.Acquire {
+		return &lockcmd.Acquire{Caller: c, Claims: []lockcmd.Claim{{Name: "pay/us", Mode: lockcmd.X}, {Name: "hr/1", Mode: lockcmd.X}, {Name: "hr/2", Mode: lockcmd.X}}}
 	}
-	declaring := func(c lt.Caller) *lt.Acquire {
+	declaring := func(c lockcmd.Caller) *lockcmd.Acquire {
 		a := acquire(c, "pay/us", 0)
-		a.Declaration = &lt.Declaration{ID: "job", Claims: mixed(c).Claims}
+		a.Declaration = &lockcmd.Declaration{ID: "job", Claims: mixed(c).Claims}
 		return a
 	}
-	unknown, foreign := lt.Caller{Principal: "token:a", Session: 12345}, lt.Caller{Principal: "token:a", Session: s.b.Session}
+	unknown, foreign := lockcmd.Caller{Principal: "token:a", Session: 12345}, lockcmd.Caller{Principal: "token:a", Session: s.b.Session}
 
 	s.apply(mixed(s.a)).want("denials token:a lock.acquire permission_denied hr/1")
 	s.apply(declaring(s.a)).want("denials token:a lock.acquire permission_denied hr/1")
@@ -151,9 +152,9 @@ func TestUnauthorizedNamesAreDenials(t *testing.T) {
 	s.apply(acquire(first, "pay/us", 0)).want("locks token:a lock.acquire request_id_reused pay/us")
 	s.apply(mixed(unknown)).want("denials token:a lock.acquire session_not_found pay/us")
 	s.apply(mixed(foreign)).want("denials token:a lock.acquire permission_denied pay/us")
-	s.apply(&lt.Convert{Caller: s.a, Grant: grant, Name: "hr/1", Mode: lt.S}).want("denials token:a lock.convert no_such_claim hr/1")
-	s.apply(&lt.Release{Caller: unknown, Grant: grant, Namespace: "hr"}).want("denials token:a lock.release session_not_found")
-	s.apply(&lt.CloseSession{Principal: "token:a", Session: s.a.Session})
+	s.apply(&lockcmd.Convert{Caller: s.a, Grant: grant, Name: "hr/1", Mode: lockcmd.S}).want("denials token:a lock.convert no_such_claim hr/1")
+	s.apply(&lockcmd.Release{Caller: unknown, Grant: grant, Namespace: "hr"}).want("denials token:a lock.release session_not_found")
+	s.apply(&lockcmd.CloseSession{Principal: "token:a", Session: s.a.Session})
 	s.apply(mixed(s.a)).want("denials token:a lock.acquire session_expired hr/1")
 }
 
@@ -173,7 +174,7 @@ func TestPolicyAppliesFromItsPositionInTheEntry(t *testing.T) {
 // HF-17.1
 func TestTokenRecordOmitsTheHash(t *testing.T) {
 	s := newScript(t)
-	s.apply(&lt.CreateToken{Principal: "cert:ops", Groups: admins, ID: "id", Name: "billing", Hash: [32]byte{1}, ExpiresAt: 9000})
+	s.apply(&lockcmd.CreateToken{Principal: "cert:ops", Groups: admins, ID: "id", Name: "billing", Hash: [32]byte{1}, ExpiresAt: 9000})
 	want := `,"time":"1970-01-01T00:00:07Z","index":2,"ordinal":1,"principal":"cert:ops","action":"token.create","result":"done",` +
 		`"target":"id","details":{"expire_time":"1970-01-01T00:00:09Z","name":"billing"}`
 	if got := string(s.records[0].AppendMembers(nil)); got != want {
@@ -205,10 +206,10 @@ func TestEncodingMatchesStructTagsAndProto(t *testing.T) {
 func TestPlacementRecords(t *testing.T) {
 	s := newScript(t)
 	settings := s.table.ExportSettings("default")
-	s.apply(&lt.EnableSharding{Name: "east", IsDirectory: true}, &lt.UpdateDirectory{}, &lt.Reconcile{Guard: lt.IncarnationGuard{Epoch: 9}}).
+	s.apply(&lockcmd.EnableSharding{Name: "east", IsDirectory: true}, &lockcmd.UpdateDirectory{}, &lockcmd.Reconcile{Guard: lockcmd.IncarnationGuard{Epoch: 9}}).
 		want("admin cluster.enable_sharding done east")
 	s.apply(setPolicy("other", workers))
-	s.apply(&lt.SetPlacement{Placement: lt.Placement{Namespace: "default", Generation: 1, Home: "east"}, Settings: settings},
+	s.apply(&lockcmd.SetPlacement{Placement: lockcmd.Placement{Namespace: "default", Generation: 1, Home: "east"}, Settings: settings},
 		acquire(s.a, "pay/eu", 0),
 	).want("admin namespace.place done east", "locks token:a lock.acquire granted pay/eu")
 	if got := string(s.records[0].Details); !strings.Contains(got, `"added":{"audit"`) {

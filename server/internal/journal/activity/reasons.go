@@ -1,6 +1,6 @@
 package activity
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable"
+import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 
 // The lock table stores these reasons as codes, so their wording is free to change (HF-10.7).
 const (
@@ -12,52 +12,52 @@ const (
 )
 
 // suspensionReasons explain the outcome Suspended (HF-4.14).
-var suspensionReasons = map[locktable.CauseCode]string{
-	locktable.SuspendedByFreeze:    "frozen by an operator",
-	locktable.SuspendedByMove:      MoveReason,
-	locktable.SuspendedByTombstone: "blocked after a recovery or a move, because an earlier holder may still be running",
+var suspensionReasons = map[lockcmd.CauseCode]string{
+	lockcmd.SuspendedByFreeze:    "frozen by an operator",
+	lockcmd.SuspendedByMove:      MoveReason,
+	lockcmd.SuspendedByTombstone: "blocked after a recovery or a move, because an earlier holder may still be running",
 }
 
 // EndGraceHint names the command that ends a grace period (HF-23.10).
 const EndGraceHint = "if no client still holds a lock from before, end it with: holdfast cluster end-grace"
 
 // GraceReason explains a grace period. The lock table stores no cause for a recovery.
-func GraceReason(cause locktable.GraceCause) string {
+func GraceReason(cause lockcmd.GraceCause) string {
 	//exhaustive:enforce
 	switch cause {
-	case locktable.GraceOfNewCluster:
+	case lockcmd.GraceOfNewCluster:
 		return "the cluster is new"
-	case locktable.GraceAfterLostWrite:
+	case lockcmd.GraceAfterLostWrite:
 		return "the cluster may have lost its last write"
-	case locktable.GraceAfterRevert:
+	case lockcmd.GraceAfterRevert:
 		return "the cluster's data was reverted to an older copy"
-	case locktable.NoGrace, locktable.GraceAfterRecovery:
+	case lockcmd.NoGrace, lockcmd.GraceAfterRecovery:
 	}
 	return "the cluster was recovered"
 }
 
 // OutcomeReason explains the outcome of a request. detail is the operator's reason, if any.
-func OutcomeReason(outcome locktable.Outcome, ended locktable.EndReason, detail string, cause *locktable.Cause) string {
-	if outcome == locktable.Suspended && cause.Code == locktable.SuspendedByGracePeriod {
-		return "no locks are granted during the grace period, because " + GraceReason(locktable.GraceCause(cause.Numbers[1])) + "; " + EndGraceHint
+func OutcomeReason(outcome lockcmd.Outcome, ended lockcmd.EndReason, detail string, cause *lockcmd.Cause) string {
+	if outcome == lockcmd.Suspended && cause.Code == lockcmd.SuspendedByGracePeriod {
+		return "no locks are granted during the grace period, because " + GraceReason(lockcmd.GraceCause(cause.Numbers[1])) + "; " + EndGraceHint
 	}
-	if outcome == locktable.Suspended && detail != "" {
+	if outcome == lockcmd.Suspended && detail != "" {
 		return suspensionReasons[cause.Code] + ": " + detail
 	}
-	if outcome == locktable.Suspended {
+	if outcome == lockcmd.Suspended {
 		return suspensionReasons[cause.Code]
 	}
-	if outcome == locktable.Revoked && ended == locktable.NotEnded { // HF-15.3
+	if outcome == lockcmd.Revoked && ended == lockcmd.NotEnded { // HF-15.3
 		return accessWithdrawnReason
 	}
-	if ended == locktable.SearchLimit {
+	if ended == lockcmd.SearchLimit {
 		return searchLimitReason
 	}
 	return detail
 }
 
 // NoticeReason explains a release request. It returns "" for contention.
-func NoticeReason(n *locktable.ReleaseNotice) string {
+func NoticeReason(n *lockcmd.ReleaseNotice) string {
 	if n.ForMove {
 		return MoveReason
 	}
@@ -65,8 +65,8 @@ func NoticeReason(n *locktable.ReleaseNotice) string {
 }
 
 // EventReason explains an event, or returns "".
-func EventReason(e *locktable.Event) string {
-	if e.Kind == locktable.EventReleaseRequested && e.Grant.Notice != nil {
+func EventReason(e *lockcmd.Event) string {
+	if e.Kind == lockcmd.EventReleaseRequested && e.Grant.Notice != nil {
 		return NoticeReason(e.Grant.Notice)
 	}
 	return OutcomeReason(e.Outcome, e.Ended, e.Detail, e.Cause)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const longStep = 400 * 24 * time.Hour
@@ -84,7 +84,7 @@ func TestSearchByTimeReportsClockSteps(t *testing.T) {
 			n.run(func(l *Log) {
 				c := NewConsumer(l)
 				for i, offset := range []time.Duration{0, skew, skew, 0, 0} {
-					c.Applied(&journal.Entry{Appended: start.Add(offset), Effects: locktable.Effects{Index: uint64(i + 1)}})
+					c.Applied(&journal.Entry{Appended: start.Add(offset), Effects: lockcmd.Effects{Index: uint64(i + 1)}})
 				}
 				check(t, l.Sync())
 				q := Query{Category: activity.Locks, Principal: "token:billing"}

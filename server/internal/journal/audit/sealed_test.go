@@ -10,7 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
@@ -98,7 +98,7 @@ func TestPlainLogIsEncryptedFromActivation(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(n.Dir, keysetFile)); err == nil {
 			t.Error("an earlier build would report the keyset as a foreign file")
 		}
-		NewConsumer(l).Applied(&journal.Entry{Effects: locktable.Effects{Index: 2, Version: sealedSemantics}})
+		NewConsumer(l).Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 2, Version: sealedSemantics}})
 		appendEntries(l, 3, 3)
 	})
 	n.run(func(l *Log) { appendEntries(l, 4, 4) })

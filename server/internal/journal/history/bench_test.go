@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const eventsPerEntry = 128
@@ -17,17 +17,17 @@ const eventsPerEntry = 128
 // million locks. One hold in each pair of entries is of the lock "hot".
 func newLoad(b *testing.B) (n *node, appendEntry func()) {
 	n = newNode(b, func(c *Config) { c.blockBytes, c.MaxBytes, c.spareSpace = 0, 512<<20, nil })
-	claims := make([]lt.Claim, 1<<20)
+	claims := make([]lockcmd.Claim, 1<<20)
 	for i, id := range rand.New(rand.NewPCG(1, 1)).Perm(len(claims)) {
-		claims[i] = (lt.Claim{Name: fmt.Sprint("orders/", id), Mode: lt.X})
+		claims[i] = (lockcmd.Claim{Name: fmt.Sprint("orders/", id), Mode: lockcmd.X})
 		if i%eventsPerEntry == 0 {
 			claims[i].Name = "hot"
 		}
 	}
-	effects := lt.Effects{Index: 1, Time: 1000}
+	effects := lockcmd.Effects{Index: 1, Time: 1000}
 	for i := range eventsPerEntry {
-		effects.Events = append(effects.Events, lt.Event{
-			Namespace: namespace, Principal: "token:billing", Session: lt.SessionID(1<<60 + i/2), Owner: fmt.Sprint("o", i),
+		effects.Events = append(effects.Events, lockcmd.Event{
+			Namespace: namespace, Principal: "token:billing", Session: lockcmd.SessionID(1<<60 + i/2), Owner: fmt.Sprint("o", i),
 			SessionMetadata: fmt.Sprintf("host=worker-%d pid=%d program=billing", i/2, 1000+i/2),
 		})
 	}
@@ -36,10 +36,10 @@ func newLoad(b *testing.B) (n *node, appendEntry func()) {
 		effects.Time++
 		for i := range effects.Events {
 			e, id := &effects.Events[i], int(effects.Index/2)*eventsPerEntry+i
-			e.Grant.ID, e.Grant.Token, e.Grant.Claims = lt.GrantID(id), lt.Token(id), claims[id%len(claims):][:1]
-			e.Kind = lt.EventGranted
+			e.Grant.ID, e.Grant.Token, e.Grant.Claims = lockcmd.GrantID(id), lockcmd.Token(id), claims[id%len(claims):][:1]
+			e.Kind = lockcmd.EventGranted
 			if effects.Index%2 == 1 {
-				e.Kind, e.Ended, e.Held = lt.EventGrantEnded, lt.Released, 1
+				e.Kind, e.Ended, e.Held = lockcmd.EventGrantEnded, lockcmd.Released, 1
 			}
 		}
 		n.Applied(&journal.Entry{Appended: n.epoch.Add(time.Duration(effects.Time) * time.Millisecond), Effects: effects})
@@ -79,7 +79,7 @@ func BenchmarkSearch(b *testing.B) {
 			appendEntry()
 		}
 	}
-	n.table.Apply(lt.Batch{Index: uint64(n.at.Pos >> ordinalBits)})
+	n.table.Apply(lockcmd.Batch{Index: uint64(n.at.Pos >> ordinalBits)})
 	b.Logf("%d blocks", len(n.blocks))
 	for name, q := range map[string]Query{
 		"instant": n.instant("hot", 100), "latest": {Name: "hot"}, "subtree": {Name: "orders", Subtree: true}, "rare": {Name: "orders/7"},

@@ -12,7 +12,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -29,7 +29,7 @@ const (
 	maxPartBytes  = 1 << 20 // bounds allocations for corrupt input
 
 	// oldAge is the age from which a grant or request counts as old.
-	oldAge locktable.Millis = 2000
+	oldAge lockcmd.Millis = 2000
 )
 
 var (
@@ -41,9 +41,9 @@ var (
 // header describes a block, which has every record after From up to and including To.
 type header struct {
 	From, To         mark
-	MinWall, MaxWall int64            // wall time can go backward when the leader changes
-	MinSince         locktable.Millis // of the oldest grant or request that has a record in the block
-	Cause            Cause            // why records are missing before From, if this was known when writing
+	MinWall, MaxWall int64          // wall time can go backward when the leader changes
+	MinSince         lockcmd.Millis // of the oldest grant or request that has a record in the block
+	Cause            Cause          // why records are missing before From, if this was known when writing
 }
 
 func newHeader(from mark, cause Cause) header {
@@ -58,7 +58,7 @@ func (h *header) isEmpty() bool { return h.From.Pos == h.To.Pos }
 
 // isOld reports whether a grant or request began well before the block. The filter marks such records,
 // so that a search for the end of a long hold can skip the blocks with only short holds of that lock.
-func (h *header) isOld(since locktable.Millis) bool { return since < h.From.Cluster-oldAge }
+func (h *header) isOld(since lockcmd.Millis) bool { return since < h.From.Cluster-oldAge }
 
 // frame is the first part of a stored block.
 type frame struct {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -18,16 +18,16 @@ const (
 type Client struct{ Principal, Metadata string }
 
 type clientKey struct {
-	session locktable.SessionID
-	at      locktable.Millis
+	session lockcmd.SessionID
+	at      lockcmd.Millis
 }
 
 // Sighting says that a session held or waited for one of the names, or one below them, at a cluster time.
 type Sighting struct {
 	Namespace string
 	Names     []string
-	Session   locktable.SessionID
-	At        locktable.Millis
+	Session   lockcmd.SessionID
+	At        lockcmd.Millis
 }
 
 // FindClient describes a session that had ended by a log index, or returns zero if no record has it. The result

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const longStep = 400 * 24 * time.Hour
@@ -64,7 +64,7 @@ func TestQueryByTimeIsRightOrReportsWrongClock(t *testing.T) {
 		n := newNode(t)
 		caller := n.session("a")
 		type hold struct{ from, to int }
-		holds, open := map[lt.GrantID]hold{}, []lt.GrantID(nil)
+		holds, open := map[lockcmd.GrantID]hold{}, []lockcmd.GrantID(nil)
 		start := 20 + rng.IntN(20)
 		end := start + 1 + rng.IntN(20)
 		const last = 90
@@ -79,7 +79,7 @@ func TestQueryByTimeIsRightOrReportsWrongClock(t *testing.T) {
 				holds[open[i]] = hold{holds[open[i]].from, second}
 				open = slices.Delete(open, i, i+1)
 			} else {
-				grant := n.acquire(caller, lt.X, "x/"+time.Duration(second).String())
+				grant := n.acquire(caller, lockcmd.X, "x/"+time.Duration(second).String())
 				holds[grant], open = hold{second, last + 1}, append(open, grant)
 			}
 		}
@@ -87,7 +87,7 @@ func TestQueryByTimeIsRightOrReportsWrongClock(t *testing.T) {
 			q := n.instant("x", float64(second)+0.5)
 			q.Subtree = true
 			page := n.all(q)
-			var got, want []lt.GrantID
+			var got, want []lockcmd.GrantID
 			misdated := second >= start-1 && second < end
 			for _, in := range page.Intervals {
 				got = append(got, in.Grant)
@@ -103,7 +103,7 @@ func TestQueryByTimeIsRightOrReportsWrongClock(t *testing.T) {
 			if len(page.Gaps) == 0 && (misdated || !slices.Equal(got, want)) {
 				t.Fatalf("seed %d, second %d: got the complete answer %v, want %v or a gap", seed, second, n.describe(page), want)
 			}
-			if (second < start-1 || second >= end) && slices.ContainsFunc(want, func(g lt.GrantID) bool { return !slices.Contains(got, g) }) {
+			if (second < start-1 || second >= end) && slices.ContainsFunc(want, func(g lockcmd.GrantID) bool { return !slices.Contains(got, g) }) {
 				t.Fatalf("seed %d, second %d: got the grants %v, want at least %v", seed, second, got, want)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // converted is the result of a hold that a conversion replaced with another.
@@ -30,7 +30,7 @@ func (l *Log) Applied(entry *journal.Entry) {
 	for i := range effects.Events {
 		e := &effects.Events[i]
 		var revoker string
-		if e.Ended == locktable.RevokedByOperator {
+		if e.Ended == lockcmd.RevokedByOperator {
 			revoker = l.revoker(effects.Events[i:], entry.Commands)
 		}
 		l.derive(e, revoker)
@@ -64,28 +64,28 @@ func (l *Log) Restored(s journal.Snapshot) {
 
 // wallAt estimates the wall time of an earlier cluster time. The estimate is too late if cluster time
 // stood still in between.
-func (m mark) wallAt(cluster locktable.Millis) int64 { return m.Wall - (m.Cluster-cluster)*1000 }
+func (m mark) wallAt(cluster lockcmd.Millis) int64 { return m.Wall - (m.Cluster-cluster)*1000 }
 
 // revoker returns the principal whose revocation caused the first of the events.
-func (l *Log) revoker(events []locktable.Event, commands []locktable.Command) string {
+func (l *Log) revoker(events []lockcmd.Event, commands []lockcmd.Command) string {
 	e := &events[0]
-	if e.Converts != 0 && len(events) > 1 && events[1].Kind == locktable.EventGrantEnded && events[1].Grant.ID == e.Converts {
+	if e.Converts != 0 && len(events) > 1 && events[1].Kind == lockcmd.EventGrantEnded && events[1].Grant.ID == e.Converts {
 		e = &events[1] // a conversion is cancelled just before its grant ends (HF-2.3a)
 	}
 	if n := e.Grant.Notice; n != nil && n.Deadline != 0 && n.Deadline <= l.at.Cluster {
 		return n.Principal
 	}
-	var command locktable.Command
+	var command lockcmd.Command
 	if int(e.At.Offset) < len(commands) {
 		command = commands[e.At.Offset]
 	}
 	if principal, ok := l.revokers[e.Session]; ok {
 		return principal
 	}
-	if c, ok := command.(*locktable.RevokeGrant); ok && c.Grant == max(e.Grant.ID, e.Converts) {
+	if c, ok := command.(*lockcmd.RevokeGrant); ok && c.Grant == max(e.Grant.ID, e.Converts) {
 		return c.Principal
 	}
-	if c, ok := command.(*locktable.RevokeSession); ok && e.Kind == locktable.EventSessionEnded {
+	if c, ok := command.(*lockcmd.RevokeSession); ok && e.Kind == lockcmd.EventSessionEnded {
 		if len(l.revokers) == maxRevokers {
 			clear(l.revokers)
 		}
@@ -96,26 +96,26 @@ func (l *Log) revoker(events []locktable.Event, commands []locktable.Command) st
 
 // derive adds the records of an event. The grant of a queued upgrade has three: the end of the wait, the
 // end of the old hold and the start of the new one.
-func (l *Log) derive(e *locktable.Event, revoker string) {
+func (l *Log) derive(e *lockcmd.Event, revoker string) {
 	r := record{namespace: e.Namespace, revokedBy: revoker, reason: activity.EventReason(e)}
 	r.Principal, r.Session, r.SessionMetadata, r.Owner, r.Metadata = e.Principal, e.Session, e.SessionMetadata, e.Owner, e.Metadata
 	r.Grant = max(e.Grant.ID, e.Converts)
-	if e.Kind == locktable.EventQueued || e.Kind == locktable.EventOutcome {
+	if e.Kind == lockcmd.EventQueued || e.Kind == lockcmd.EventOutcome {
 		r.Since, r.Arrival, r.Claims = l.at.Cluster-e.Waited, e.Arrival, e.Claims
-		if e.Kind == locktable.EventOutcome {
+		if e.Kind == lockcmd.EventOutcome {
 			r.result = activity.OutcomeName(e.Outcome)
 		}
 		l.add(&r)
 	}
-	r.Since, r.Arrival, r.result = l.at.Cluster, locktable.Index{}, ""
+	r.Since, r.Arrival, r.result = l.at.Cluster, lockcmd.Index{}, ""
 	switch {
 	case e.Before != nil:
 		r.HoldRecord, r.result = *e.Before, converted
 		l.add(&r)
 		r.result = ""
-	case e.Kind == locktable.EventGrantEnded:
+	case e.Kind == lockcmd.EventGrantEnded:
 		r.Since, r.result = l.at.Cluster-e.Held, activity.EndName(e.Ended)
-	case e.Kind != locktable.EventGranted && e.Outcome != locktable.Granted, e.Grant.Depth > 1:
+	case e.Kind != lockcmd.EventGranted && e.Outcome != lockcmd.Granted, e.Grant.Depth > 1:
 		return // there is no new grant
 	}
 	r.Token, r.Claims = e.Grant.Token, e.Grant.Claims

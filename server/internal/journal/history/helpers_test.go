@@ -11,7 +11,8 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -31,8 +32,8 @@ func check(t testing.TB, err error) {
 type node struct {
 	*Log
 	t       testing.TB
-	table   *lt.Table
-	entries [][]lt.Command
+	table   *locktable.Table
+	entries [][]lockcmd.Command
 	epoch   time.Time
 	skew    time.Duration // of the leader's clock
 	absent  bool          // the history does not see the entries
@@ -50,7 +51,7 @@ func newNode(t testing.TB, options ...func(*Config)) *node {
 	}
 	n := &node{Log: Open(config), t: t, table: newTable(), epoch: time.Now().Add(-24 * time.Hour).Truncate(time.Second)}
 	t.Cleanup(n.shutDown)
-	n.apply(&lt.Bootstrap{ClusterID: "c", SessionKey: 7})
+	n.apply(&lockcmd.Bootstrap{ClusterID: "c", SessionKey: 7})
 	return n
 }
 
@@ -64,10 +65,10 @@ func (n *node) time(second float64) *time.Time {
 }
 
 // apply applies an entry and returns the result of its first command.
-func (n *node) apply(commands ...lt.Command) (first lt.Result) {
+func (n *node) apply(commands ...lockcmd.Command) (first lockcmd.Result) {
 	n.entries = append(n.entries, commands)
 	index := len(n.entries)
-	effects := n.table.Apply(lt.Batch{Index: uint64(index), Stamp: int64(index) * 1000, Commands: commands})
+	effects := n.table.Apply(lockcmd.Batch{Index: uint64(index), Stamp: int64(index) * 1000, Commands: commands})
 	if !n.absent {
 		n.Applied(&journal.Entry{Appended: n.time(float64(index)).Add(n.skew), Commands: commands, Effects: effects})
 	}
@@ -85,7 +86,7 @@ func (n *node) restart(snapshot int) {
 	n.shutDown()
 	entries := n.entries
 	n.Log, n.table, n.entries = Open(n.config), newTable(), nil
-	replay := func(entries [][]lt.Command) {
+	replay := func(entries [][]lockcmd.Command) {
 		for _, commands := range entries {
 			n.apply(commands...)
 		}
@@ -104,29 +105,29 @@ func (n *node) miss(f func()) {
 	n.Restored(journal.Snapshot{Index: n.table.Index(), Time: n.table.Time()})
 }
 
-func (n *node) session(metadata string) lt.Caller {
-	return lt.Caller{Session: n.apply(&lt.OpenSession{Namespace: namespace, TTL: day, Metadata: metadata}).Session}
+func (n *node) session(metadata string) lockcmd.Caller {
+	return lockcmd.Caller{Session: n.apply(&lockcmd.OpenSession{Namespace: namespace, TTL: day, Metadata: metadata}).Session}
 }
 
-func acquire(caller lt.Caller, mode lt.Mode, names ...string) *lt.Acquire {
-	c := &lt.Acquire{Caller: caller, WaitLimit: day}
+func acquire(caller lockcmd.Caller, mode lockcmd.Mode, names ...string) *lockcmd.Acquire {
+	c := &lockcmd.Acquire{Caller: caller, WaitLimit: day}
 	for _, name := range names {
-		c.Claims = append(c.Claims, lt.Claim{Name: name, Mode: mode})
+		c.Claims = append(c.Claims, lockcmd.Claim{Name: name, Mode: mode})
 	}
 	return c
 }
 
-func (n *node) acquire(caller lt.Caller, mode lt.Mode, names ...string) lt.GrantID {
+func (n *node) acquire(caller lockcmd.Caller, mode lockcmd.Mode, names ...string) lockcmd.GrantID {
 	return n.apply(acquire(caller, mode, names...)).Grant.ID
 }
 
-func (n *node) release(caller lt.Caller, grant lt.GrantID) {
-	n.apply(&lt.Release{Caller: caller, Grant: grant})
+func (n *node) release(caller lockcmd.Caller, grant lockcmd.GrantID) {
+	n.apply(&lockcmd.Release{Caller: caller, Grant: grant})
 }
 
-func (n *node) cycle(caller lt.Caller, name string, times int) {
+func (n *node) cycle(caller lockcmd.Caller, name string, times int) {
 	for range times {
-		n.release(caller, n.acquire(caller, lt.X, name))
+		n.release(caller, n.acquire(caller, lockcmd.X, name))
 	}
 }
 
@@ -204,8 +205,8 @@ func (n *node) flipBit(path string, offset int64) {
 }
 
 // newTable returns a table without step limits, because some tests put thousands of commands into one entry.
-func newTable() *lt.Table {
-	tuning := lt.DefaultTuning
+func newTable() *locktable.Table {
+	tuning := lockcmd.DefaultTuning
 	tuning.Steps = 0
-	return lt.NewWithTuning(tuning)
+	return locktable.NewWithTuning(tuning)
 }

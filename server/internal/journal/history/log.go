@@ -14,7 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/age"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -70,7 +70,7 @@ type Log struct {
 	at          mark // of the last record that Applied derived
 	damagedTail bool // the newest file ended in corruption, and no block has been sealed since
 	// revokers has the principals that revoked sessions whose grants the backlog may still be ending.
-	revokers map[locktable.SessionID]string
+	revokers map[lockcmd.SessionID]string
 }
 
 // buffer is a block in memory.
@@ -97,8 +97,8 @@ func Open(config Config) *Log {
 		syncs:    make(chan chan struct{}),
 		stop:     stop,
 		stopped:  make(chan struct{}),
-		encoder:  encoder{sessions: map[locktable.SessionID]int{}},
-		revokers: map[locktable.SessionID]string{},
+		encoder:  encoder{sessions: map[lockcmd.SessionID]int{}},
+		revokers: map[lockcmd.SessionID]string{},
 	}
 	l.clients, _ = lru.New[clientKey, Client](maxCachedClients) // fails only if the size is not positive
 	l.metrics = newMetrics(l)

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
@@ -23,7 +23,7 @@ func TestReplayFillsTornTail(t *testing.T) {
 		n := newNode(t)
 		a := n.session("a")
 		n.acquireMany(a, 20, "")
-		n.apply(&lt.CloseSession{Session: a.Session})
+		n.apply(&lockcmd.CloseSession{Session: a.Session})
 		want := n.describe(n.all(q))
 		n.shutDown()
 		if size > n.files.bytes {
@@ -66,7 +66,7 @@ func TestCorruptionBecomesGap(t *testing.T) {
 func TestSizeLimit(t *testing.T) {
 	n := newNode(t, func(c *Config) { c.MaxBytes = 16 << 10 })
 	a := n.session("a")
-	grant := n.acquire(a, lt.X, "old")
+	grant := n.acquire(a, lockcmd.X, "old")
 	n.cycle(a, "x", 500)
 	n.want(n.instant("old", 1000), "~3- a holds [old:X]")
 	n.release(a, grant)
@@ -182,8 +182,8 @@ func TestEncryptionAndKeyRetirement(t *testing.T) {
 }
 
 func TestDecodeRejectsTruncatedRecord(t *testing.T) {
-	e := encoder{sessions: map[lt.SessionID]int{}}
-	data := e.append(nil, &record{HoldRecord: lt.HoldRecord{Session: 1, Claims: []lt.Claim{{Name: "a", Mode: lt.X}}}})
+	e := encoder{sessions: map[lockcmd.SessionID]int{}}
+	data := e.append(nil, &record{HoldRecord: lockcmd.HoldRecord{Session: 1, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}}})
 	for size := 1; size <= len(data); size++ {
 		if err := decodeRecords(data[:size], func(*record) {}); (err == nil) != (size == len(data)) {
 			t.Errorf("%d of %d bytes: got error %v", size, len(data), err)

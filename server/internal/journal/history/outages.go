@@ -3,7 +3,7 @@ package history
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -13,14 +13,14 @@ const (
 
 // Outage is a period in which cluster time stood still at Time.
 type Outage struct {
-	Time     locktable.Millis
+	Time     lockcmd.Millis
 	Duration time.Duration
 }
 
 // Outages relates cluster time to the wall clock. The fields are documented on holdfast.v1.ListOutagesResponse.
 type Outages struct {
 	List                    []Outage
-	CompleteSince, NewestAt locktable.Millis
+	CompleteSince, NewestAt lockcmd.Millis
 	Newest                  time.Time
 }
 

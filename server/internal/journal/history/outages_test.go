@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-20.8: each step is added to the leader's clock before three more entries.
@@ -46,15 +46,15 @@ func TestOutagesAreFoundButClockErrorsAreNot(t *testing.T) {
 func TestClientIsFoundByItsHoldOrWait(t *testing.T) {
 	n := newNode(t)
 	holder, waiter, other := n.session("holder"), n.session("waiter"), n.session("other")
-	n.acquire(holder, lt.X, "a/b")
+	n.acquire(holder, lockcmd.X, "a/b")
 	n.cycle(other, "c", 20)
-	n.apply(acquire(waiter, lt.X, "a"))
+	n.apply(acquire(waiter, lockcmd.X, "a"))
 	at := n.table.Time()
 	n.cycle(other, "c", 20)
-	n.apply(&lt.RevokeSession{Session: waiter.Session}, &lt.RevokeSession{Session: holder.Session})
+	n.apply(&lockcmd.RevokeSession{Session: waiter.Session}, &lockcmd.RevokeSession{Session: holder.Session})
 	n.cycle(other, "a", 20)
 	n.restart(len(n.entries))
-	for session, want := range map[lt.SessionID]string{holder.Session: "holder", waiter.Session: "waiter", other.Session: ""} {
+	for session, want := range map[lockcmd.SessionID]string{holder.Session: "holder", waiter.Session: "waiter", other.Session: ""} {
 		if got := n.FindClient(t.Context(), Sighting{namespace, []string{"z", "a"}, session, at}, n.table.Index()); got.Metadata != want {
 			t.Errorf("got %+v, want %q", got, want)
 		}

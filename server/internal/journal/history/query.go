@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Query selects the intervals of a lock that overlap a period (HF-20.2).
@@ -24,15 +25,15 @@ type Query struct {
 }
 
 // Matches reports whether a claim is on the lock, covers it or, with Subtree, is below it.
-func (q *Query) Matches(c locktable.Claim) bool {
+func (q *Query) Matches(c lockcmd.Claim) bool {
 	return c.Name == q.Name || q.Subtree && lockname.InSubtree(c.Name, q.Name) ||
-		c.Mode.Covers(locktable.S) && lockname.InSubtree(q.Name, c.Name)
+		c.Mode.Covers(lockcmd.S) && lockname.InSubtree(q.Name, c.Name)
 }
 
 // Live holds the grants and requests that exist at one log index.
 type Live struct {
 	Index     uint64
-	records   []locktable.HoldRecord
+	records   []lockcmd.HoldRecord
 	truncated bool
 	arrivedAt uint64 // index at which the namespace moved to this cluster, or 0
 }
@@ -45,10 +46,10 @@ func (q *Query) Live(t *locktable.Table) Live {
 
 // Interval is a hold or a wait. The fields are documented on holdfast.v1.HistoryInterval.
 type Interval struct {
-	locktable.HoldRecord
+	lockcmd.HoldRecord
 	Start, End                time.Time
 	StartEstimated            bool
-	Duration                  locktable.Millis
+	Duration                  lockcmd.Millis
 	Result, RevokedBy, Reason string
 
 	cursor Cursor
@@ -57,7 +58,7 @@ type Interval struct {
 }
 
 // IsWait reports whether the interval is a wait, as opposed to a hold.
-func (i *Interval) IsWait() bool { return i.Arrival != locktable.Index{} }
+func (i *Interval) IsWait() bool { return i.Arrival != lockcmd.Index{} }
 
 // Page is the result of a query. The fields are documented on holdfast.v1.GetHistoryResponse.
 type Page struct {
@@ -70,11 +71,11 @@ type Page struct {
 
 // key identifies a grant or request, and orders them by age.
 type key struct {
-	since locktable.Millis
+	since lockcmd.Millis
 	id    uint64 // the grant's ID, or the request's arrival with the top bit set
 }
 
-func keyOf(t *locktable.HoldRecord) key {
+func keyOf(t *lockcmd.HoldRecord) key {
 	if t.Arrival.Entry == 0 {
 		return key{t.Since, uint64(t.Grant)}
 	}

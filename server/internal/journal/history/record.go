@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // position identifies a record on all nodes. It is a Raft index followed by the record's one-based
@@ -20,13 +20,13 @@ func endOfEntry(index uint64) position   { return startOfEntry(index+1) - 1 }
 type mark struct {
 	Pos     position
 	Wall    int64 // the entry's append time in Unix microseconds
-	Cluster locktable.Millis
+	Cluster lockcmd.Millis
 }
 
 // record is the start or the end of an interval. Each describes the interval in full, so that it is
 // still useful if the other is lost.
 type record struct {
-	locktable.HoldRecord
+	lockcmd.HoldRecord
 	at        mark
 	namespace string
 	result    string // empty in a start record
@@ -37,7 +37,7 @@ type record struct {
 // clone returns a copy that does not keep a decoded block in memory.
 func (r *record) clone() *record {
 	c := *r
-	c.Claims = make([]locktable.Claim, len(r.Claims))
+	c.Claims = make([]lockcmd.Claim, len(r.Claims))
 	for i, claim := range r.Claims {
 		claim.Name = strings.Clone(claim.Name)
 		c.Claims[i] = claim
@@ -69,8 +69,8 @@ func (r *record) size() int {
 // compressor.
 type encoder struct {
 	at       mark
-	grant    locktable.GrantID
-	sessions map[locktable.SessionID]int
+	grant    lockcmd.GrantID
+	sessions map[lockcmd.SessionID]int
 }
 
 func (e *encoder) reset() {
@@ -101,7 +101,7 @@ func (e *encoder) append(b []byte, r *record) []byte {
 	b = binary.AppendVarint(b, int64(len(r.Claims)))
 	for _, c := range r.Claims {
 		b = appendString(binary.AppendVarint(b, int64(c.Mode)), c.Name)
-		if c.Mode == locktable.IX { // the only mode that can have permits
+		if c.Mode == lockcmd.IX { // the only mode that can have permits
 			b = binary.AppendVarint(binary.AppendVarint(b, int64(c.Permits)), int64(c.Take))
 		}
 	}
@@ -116,28 +116,28 @@ func appendString(b []byte, s string) []byte {
 // strings and claims remain valid.
 func decodeRecords(data []byte, visit func(*record)) error {
 	type session struct {
-		id                             locktable.SessionID
+		id                             lockcmd.SessionID
 		namespace, principal, metadata string
 	}
 	var (
 		d        = decoder{data: data, text: string(data)}
 		r        record
 		sessions []session
-		claims   []locktable.Claim
+		claims   []lockcmd.Claim
 	)
 	for d.offset < len(data) {
 		r.result, r.revokedBy, r.reason = d.string(), d.string(), d.string()
 		r.at.Pos += position(d.int())
 		r.at.Wall += d.int()
 		r.at.Cluster += d.int()
-		r.Arrival = locktable.Index{Entry: uint64(d.int()), Offset: uint32(d.int())}
+		r.Arrival = lockcmd.Index{Entry: uint64(d.int()), Offset: uint32(d.int())}
 		tokenDelta := d.int()
-		r.Grant += locktable.GrantID(d.int())
-		r.Token, r.Since = locktable.Token(int64(r.Grant)+tokenDelta), r.at.Cluster-d.int()
+		r.Grant += lockcmd.GrantID(d.int())
+		r.Token, r.Since = lockcmd.Token(int64(r.Grant)+tokenDelta), r.at.Cluster-d.int()
 
 		n := d.atMost(len(sessions))
 		if n == 0 {
-			sessions = append(sessions, session{locktable.SessionID(d.int()), d.string(), d.string(), d.string()})
+			sessions = append(sessions, session{lockcmd.SessionID(d.int()), d.string(), d.string(), d.string()})
 			n = len(sessions)
 		}
 		s := &sessions[n-1]
@@ -145,7 +145,7 @@ func decodeRecords(data []byte, visit func(*record)) error {
 		r.Metadata, r.Owner = d.string(), d.string()
 		claims = claims[len(claims):]
 		if cap(claims) == 0 {
-			claims = make([]locktable.Claim, 0, 256)
+			claims = make([]lockcmd.Claim, 0, 256)
 		}
 		for range d.atMost(len(data)) {
 			claims = append(claims, d.claim())
@@ -185,9 +185,9 @@ func (d *decoder) atMost(limit int) int {
 	return 0
 }
 
-func (d *decoder) claim() locktable.Claim {
-	c := locktable.Claim{Mode: locktable.Mode(d.atMost(int(locktable.X))), Name: d.string()}
-	if c.Mode == locktable.IX {
+func (d *decoder) claim() lockcmd.Claim {
+	c := lockcmd.Claim{Mode: lockcmd.Mode(d.atMost(int(lockcmd.X))), Name: d.string()}
+	if c.Mode == lockcmd.IX {
 		c.Permits, c.Take = uint32(d.int()), uint32(d.int())
 	}
 	return c

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A search reads blocks from newest to oldest, and pairs each end record with the start record that it
@@ -95,7 +95,7 @@ func (s *search) run(ctx context.Context) error {
 
 // setCeiling excludes the previous pages, and most of the grants and requests that follow the period.
 func (s *search) setCeiling() {
-	var latest locktable.Millis
+	var latest lockcmd.Millis
 	for _, b := range s.blocks {
 		if b.MinWall <= s.until {
 			latest = b.To.Cluster
@@ -133,11 +133,11 @@ func (s *search) setExhaustiveFrom() {
 }
 
 // latestWanted returns the cluster time of the latest grant or request to look for in b, or -1.
-func (s *search) latestWanted(b *block) locktable.Millis {
+func (s *search) latestWanted(b *block) lockcmd.Millis {
 	if b.To.Pos > s.exhaustiveFrom {
 		return s.ceiling.key.since
 	}
-	latest := locktable.Millis(-1)
+	latest := lockcmd.Millis(-1)
 	for k, end := range s.ends {
 		if end != nil && k.since <= b.To.Cluster {
 			latest = max(latest, k.since)
@@ -152,7 +152,7 @@ func (s *search) wants(r *record) bool {
 		r.namespace == s.query.Namespace && slices.ContainsFunc(r.Claims, s.query.Matches)
 }
 
-func (s *search) scan(b *block, latest locktable.Millis) error {
+func (s *search) scan(b *block, latest lockcmd.Millis) error {
 	s.matches = s.matches[:0]
 	data, err := s.readRecords(b, latest)
 	if err == nil && len(data) > 0 {
@@ -179,7 +179,7 @@ func (s *search) scan(b *block, latest locktable.Millis) error {
 }
 
 // readRecords returns the encoded records of b, or nil if its filter rules out a match.
-func (s *search) readRecords(b *block, latest locktable.Millis) ([]byte, error) {
+func (s *search) readRecords(b *block, latest lockcmd.Millis) ([]byte, error) {
 	if b.segment == nil {
 		return b.records, nil
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -17,14 +17,14 @@ var admins = []string{policy.AdminGroup}
 func TestHoldsWaitsAndEnds(t *testing.T) {
 	n := newNode(t)
 	a, b := n.session("a"), n.session("b")
-	tree := n.acquire(a, lt.S, "db") // entry 4
-	multi := n.acquire(b, lt.S, "db/t", "log")
-	n.apply(&lt.Convert{Caller: b, Grant: multi, Name: "db/t", Mode: lt.X, WaitLimit: day})
-	n.apply(&lt.RevokeGrant{Principal: "operator", Groups: admins, Grant: tree, Reason: "stuck"})
+	tree := n.acquire(a, lockcmd.S, "db") // entry 4
+	multi := n.acquire(b, lockcmd.S, "db/t", "log")
+	n.apply(&lockcmd.Convert{Caller: b, Grant: multi, Name: "db/t", Mode: lockcmd.X, WaitLimit: day})
+	n.apply(&lockcmd.RevokeGrant{Principal: "operator", Groups: admins, Grant: tree, Reason: "stuck"})
 	n.cycle(b, "db/t", 1) // a re-entry
-	n.apply(&lt.Convert{Caller: b, Grant: multi, Name: "db/t", Mode: lt.None})
-	n.acquire(a, lt.IX, "db")
-	n.acquire(a, lt.X, "log")
+	n.apply(&lockcmd.Convert{Caller: b, Grant: multi, Name: "db/t", Mode: lockcmd.None})
+	n.acquire(a, lockcmd.IX, "db")
+	n.acquire(a, lockcmd.X, "log")
 
 	n.want(Query{Name: "db/t", Limit: 1},
 		"4-7 a holds [db:S] revoked operator stuck",
@@ -44,15 +44,15 @@ func TestHoldsWaitsAndEnds(t *testing.T) {
 func TestWaitsOutsideTheQueue(t *testing.T) {
 	n := newNode(t, func(c *Config) { c.blockBytes = 0 })
 	a, b := n.session("a"), n.session("b")
-	n.apply(&lt.Freeze{Groups: admins, Namespace: namespace, Prefix: "db"})
-	n.acquire(a, lt.X, "db") // entry 5
+	n.apply(&lockcmd.Freeze{Groups: admins, Namespace: namespace, Prefix: "db"})
+	n.acquire(a, lockcmd.X, "db") // entry 5
 	n.flush()
 	n.cycle(b, "other", 2)
 	n.want(n.instant("db/t", 9), "5- a waits [db:X]")
 
 	// The backlog ends the wait only after the grants of the other session.
 	n.acquireMany(b, 1500, "")
-	n.apply(&lt.CloseSession{Session: b.Session}, &lt.CloseSession{Session: a.Session})
+	n.apply(&lockcmd.CloseSession{Session: b.Session}, &lockcmd.CloseSession{Session: a.Session})
 	n.want(n.instant("db/t", 11), "5- a waits [db:X]")
 }
 
@@ -61,7 +61,7 @@ func TestRevokerOfLargeSession(t *testing.T) {
 	n := newNode(t, func(c *Config) { c.blockBytes = 0 })
 	a := n.session("a")
 	n.acquireMany(a, 1500, "")
-	n.apply(&lt.RevokeSession{Principal: "operator", Groups: admins, Session: a.Session, Reason: "runaway"})
+	n.apply(&lockcmd.RevokeSession{Principal: "operator", Groups: admins, Session: a.Session, Reason: "runaway"})
 	n.apply()
 	n.want(Query{Name: "many/1499"}, "3-5 a holds [many/1499:X] revoked operator runaway")
 }
@@ -70,19 +70,19 @@ func TestRevokerOfLargeSession(t *testing.T) {
 func TestRevokerOfReleaseRequest(t *testing.T) {
 	n := newNode(t)
 	a, b := n.session("a"), n.session("b")
-	grant := n.acquire(a, lt.S, "db")
-	n.acquire(b, lt.S, "db")
-	n.apply(&lt.Convert{Caller: a, Grant: grant, Mode: lt.X, WaitLimit: 60_000})
-	n.apply(&lt.RequestRelease{Principal: "first", Groups: admins, Grant: grant, Reason: "deploy", RevokeAfter: 2000})
-	n.apply(&lt.RequestRelease{Principal: "second", Groups: admins, Grant: grant, Reason: "deploy", RevokeAfter: 9000})
+	grant := n.acquire(a, lockcmd.S, "db")
+	n.acquire(b, lockcmd.S, "db")
+	n.apply(&lockcmd.Convert{Caller: a, Grant: grant, Mode: lockcmd.X, WaitLimit: 60_000})
+	n.apply(&lockcmd.RequestRelease{Principal: "first", Groups: admins, Grant: grant, Reason: "deploy", RevokeAfter: 2000})
+	n.apply(&lockcmd.RequestRelease{Principal: "second", Groups: admins, Grant: grant, Reason: "deploy", RevokeAfter: 9000})
 	n.apply()
 	n.want(Query{Name: "db"}, "4-9 a holds [db:S] revoked first deploy", "5- b holds [db:S]", "6-9 a waits [db:X] cancelled first deploy")
 }
 
-func (n *node) acquireMany(caller lt.Caller, count int, metadata string) {
-	var commands []lt.Command
+func (n *node) acquireMany(caller lockcmd.Caller, count int, metadata string) {
+	var commands []lockcmd.Command
 	for i := range count {
-		c := acquire(caller, lt.X, fmt.Sprint("many/", i))
+		c := acquire(caller, lockcmd.X, fmt.Sprint("many/", i))
 		c.Metadata = metadata
 		commands = append(commands, c)
 	}
@@ -93,15 +93,15 @@ func (n *node) acquireMany(caller lt.Caller, count int, metadata string) {
 func TestIntervalsAcrossGaps(t *testing.T) {
 	n := newNode(t)
 	a := n.session("a")
-	ends, converts := n.acquire(a, lt.X, "ends"), n.acquire(a, lt.S, "converts")
-	n.acquire(a, lt.X, "stays")
+	ends, converts := n.acquire(a, lockcmd.X, "ends"), n.acquire(a, lockcmd.S, "converts")
+	n.acquire(a, lockcmd.X, "stays")
 	n.flush()
 	n.apply() // entry 6
-	var starts, hidden lt.GrantID
+	var starts, hidden lockcmd.GrantID
 	n.miss(func() {
 		n.release(a, ends)
-		n.apply(&lt.Convert{Caller: a, Grant: converts, Mode: lt.X})
-		starts, hidden = n.acquire(a, lt.X, "starts"), n.acquire(a, lt.X, "hidden")
+		n.apply(&lockcmd.Convert{Caller: a, Grant: converts, Mode: lockcmd.X})
+		starts, hidden = n.acquire(a, lockcmd.X, "starts"), n.acquire(a, lockcmd.X, "hidden")
 	})
 	n.apply()
 	n.release(a, starts)
@@ -124,7 +124,7 @@ func TestHistoryAheadOfTable(t *testing.T) {
 	a := n.session("a")
 	n.cycle(a, "x", 1)
 	n.flush()
-	n.acquire(a, lt.S, "x")
+	n.acquire(a, lockcmd.S, "x")
 	n.flush()
 	n.apply()
 	n.entries = n.entries[:3]
@@ -147,14 +147,14 @@ func TestPagesAreBoundedAndLoseNothing(t *testing.T) {
 	if !n.page(q).OpenTruncated {
 		t.Error("a gap with too many open intervals is not reported")
 	}
-	n.apply(&lt.CloseSession{Session: a.Session})
-	for range holds / lt.DefaultTuning.BatchWork {
+	n.apply(&lockcmd.CloseSession{Session: a.Session})
+	for range holds / lockcmd.DefaultTuning.BatchWork {
 		n.apply()
 	}
 	q.After = first.Next
 	all := append(first.Intervals, n.all(q).Intervals...)
 	for i, in := range all {
-		if in.Grant != lt.GrantID(holds-i) || len(all) != holds {
+		if in.Grant != lockcmd.GrantID(holds-i) || len(all) != holds {
 			t.Fatalf("interval %d of %d has grant %d, want %d of %d", i, len(all), in.Grant, holds-i, holds)
 		}
 	}
@@ -164,7 +164,7 @@ func TestPagesAreBoundedAndLoseNothing(t *testing.T) {
 func TestSearchSkipsUnrelatedBlocks(t *testing.T) {
 	n := newNode(t)
 	a := n.session("a")
-	grant := n.acquire(a, lt.X, "jobs/quiet")
+	grant := n.acquire(a, lockcmd.X, "jobs/quiet")
 	n.cycle(a, "jobs/busy", 900)
 	n.release(a, grant)
 	n.flush()
@@ -181,37 +181,37 @@ func TestSearchSkipsUnrelatedBlocks(t *testing.T) {
 var names = []string{"a", "a/b", "a/b/c", "a/d", "e"}
 
 // state returns the table's grants and requests, using a view that the history does not depend on.
-func (n *node) state() map[string]lt.HoldRecord {
-	state := map[string]lt.HoldRecord{}
+func (n *node) state() map[string]lockcmd.HoldRecord {
+	state := map[string]lockcmd.HoldRecord{}
 	for _, name := range names {
 		lock := n.table.Lock(namespace, name)
 		for _, h := range lock.Holders {
-			t := lt.HoldRecord{Session: h.Session, Owner: h.Owner, Metadata: h.Metadata, Grant: h.Grant.ID, Token: h.Grant.Token, Claims: h.Grant.Claims}
+			t := lockcmd.HoldRecord{Session: h.Session, Owner: h.Owner, Metadata: h.Metadata, Grant: h.Grant.ID, Token: h.Grant.Token, Claims: h.Grant.Claims}
 			state[identify(&t)] = t
 		}
 		for _, w := range lock.Waiters {
-			t := lt.HoldRecord{Session: w.Session, Owner: w.Owner, Metadata: w.Metadata, Arrival: w.Arrival, Claims: w.Claims}
+			t := lockcmd.HoldRecord{Session: w.Session, Owner: w.Owner, Metadata: w.Metadata, Arrival: w.Arrival, Claims: w.Claims}
 			state[identify(&t)] = t
 		}
 	}
 	return state
 }
 
-func identify(t *lt.HoldRecord) string {
+func identify(t *lockcmd.HoldRecord) string {
 	return fmt.Sprintln(t.Session, t.Owner, t.Metadata, t.Token, t.Arrival, t.Claims)
 }
 
-func (n *node) randomCommand(rng *rand.Rand, callers []lt.Caller) lt.Command {
-	mode, i := lt.Mode(1+rng.IntN(5)), rng.IntN(len(names))
+func (n *node) randomCommand(rng *rand.Rand, callers []lockcmd.Caller) lockcmd.Command {
+	mode, i := lockcmd.Mode(1+rng.IntN(5)), rng.IntN(len(names))
 	if holders := n.table.Lock(namespace, names[i]).Holders; len(holders) > 0 && rng.IntN(2) == 0 {
 		h := holders[rng.IntN(len(holders))]
 		if rng.IntN(2) == 0 {
-			return &lt.Release{Caller: lt.Caller{Session: h.Session}, Grant: h.Grant.ID}
+			return &lockcmd.Release{Caller: lockcmd.Caller{Session: h.Session}, Grant: h.Grant.ID}
 		}
-		return &lt.Convert{Caller: lt.Caller{Session: h.Session}, Grant: h.Grant.ID, Name: names[i], Mode: lt.Mode(rng.IntN(6)), WaitLimit: 9000}
+		return &lockcmd.Convert{Caller: lockcmd.Caller{Session: h.Session}, Grant: h.Grant.ID, Name: names[i], Mode: lockcmd.Mode(rng.IntN(6)), WaitLimit: 9000}
 	}
 	c := acquire(callers[rng.IntN(len(callers))], mode, names[i:min(len(names), i+1+rng.IntN(2))]...)
-	if mode == lt.IX && i%2 == 0 {
+	if mode == lockcmd.IX && i%2 == 0 {
 		c.Claims[0].Permits, c.Claims[0].Take = 5, 2
 	}
 	c.Owner, c.Metadata, c.WaitLimit, c.MaxHold = fmt.Sprint(rng.IntN(2)), fmt.Sprint(rng.IntN(99)), rng.Int64N(9000), rng.Int64N(60_000)
@@ -224,8 +224,8 @@ func TestCompleteAnswersMatchTable(t *testing.T) {
 	for seed := range uint64(24) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		n := newNode(t, func(c *Config) { c.MaxBytes, c.blockBytes = []int64{1 << 30, 1 << 30, 12 << 10}[seed%3], 600 })
-		callers := []lt.Caller{n.session("a"), n.session("b"), n.session("c")}
-		states := slices.Repeat([]map[string]lt.HoldRecord{nil}, len(n.entries)+1) // by log index
+		callers := []lockcmd.Caller{n.session("a"), n.session("b"), n.session("c")}
+		states := slices.Repeat([]map[string]lockcmd.HoldRecord{nil}, len(n.entries)+1) // by log index
 		run := func(entries int) {
 			for range entries {
 				n.apply(n.randomCommand(rng, callers), n.randomCommand(rng, callers))
@@ -256,7 +256,7 @@ func TestCompleteAnswersMatchTable(t *testing.T) {
 }
 
 // matchesState checks an answer, unless it is incomplete.
-func (n *node) matchesState(q Query, state map[string]lt.HoldRecord, where string) (complete bool) {
+func (n *node) matchesState(q Query, state map[string]lockcmd.HoldRecord, where string) (complete bool) {
 	page := n.all(q)
 	var got, want []string
 	for _, in := range page.Intervals {
@@ -278,8 +278,8 @@ func (n *node) matchesState(q Query, state map[string]lt.HoldRecord, where strin
 // HF-20.4, HF-30.7
 func TestTimeBeforeMoveIsGap(t *testing.T) {
 	n := newNode(t)
-	n.apply(&lt.EnableSharding{Name: "west"}, &lt.Reconcile{})
-	n.apply(&lt.SetPlacement{Placement: lt.Placement{Namespace: namespace, Generation: 1, State: lt.Serving}}) // entry 3
+	n.apply(&lockcmd.EnableSharding{Name: "west"}, &lockcmd.Reconcile{})
+	n.apply(&lockcmd.SetPlacement{Placement: lockcmd.Placement{Namespace: namespace, Generation: 1, State: lockcmd.Serving}}) // entry 3
 	n.flush()
 	n.cycle(n.session("a"), "job", 1)
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 // Dependency records that clients requested locks of one class while they held locks of another, or of the
 // same class.
 type Dependency struct {
-	locktable.LockOrder       // the first occurrence
+	lockcmd.LockOrder         // the first occurrence
 	HeldClass, RequestedClass string
 	Count                     uint64
 	First, Last               time.Time
@@ -55,7 +55,7 @@ func (r *Recorder) Applied(e *journal.Entry) {
 	}
 }
 
-func (r *Recorder) record(now time.Time, o *locktable.LockOrder) {
+func (r *Recorder) record(now time.Time, o *lockcmd.LockOrder) {
 	r.key = append(r.key[:0], o.Namespace...)
 	dependencies := r.namespaces.ensure(r.key, minNamespaces)
 
@@ -90,9 +90,9 @@ func (r *Recorder) record(now time.Time, o *locktable.LockOrder) {
 }
 
 // modeOf treats permits as exclusive, because their holders can make each other wait.
-func modeOf(c locktable.Claim) locktable.Mode {
+func modeOf(c lockcmd.Claim) lockcmd.Mode {
 	if c.Take > 0 {
-		return locktable.X
+		return lockcmd.X
 	}
 	return c.Mode
 }

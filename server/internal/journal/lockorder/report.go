@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -102,7 +102,7 @@ func (g graph) shortestCycle(start *Dependency) []*Dependency {
 		}
 		return nil
 	}
-	seen := map[locktable.Claim]bool{}
+	seen := map[lockcmd.Claim]bool{}
 	for paths := [][]*Dependency{{start}}; len(paths) > 0; paths = paths[1:] {
 		path := paths[0]
 		last := path[len(path)-1]
@@ -110,7 +110,7 @@ func (g graph) shortestCycle(start *Dependency) []*Dependency {
 			return path
 		}
 		for _, d := range g[last.RequestedClass] {
-			target := locktable.Claim{Name: d.RequestedClass, Mode: modeOf(d.Requested)}
+			target := lockcmd.Claim{Name: d.RequestedClass, Mode: modeOf(d.Requested)}
 			if len(path) < maxCycleLength && last.mayWaitFor(d) && !seen[target] {
 				seen[target] = true
 				paths = append(paths, append(slices.Clip(path), d))

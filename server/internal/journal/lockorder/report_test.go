@@ -8,28 +8,28 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var start = time.Unix(1_800_000_000, 0)
 
 func everything(string) bool { return true }
 
-func entry(orders []locktable.LockOrder) *journal.Entry {
-	return &journal.Entry{Appended: start, Effects: locktable.Effects{Orders: orders}}
+func entry(orders []lockcmd.LockOrder) *journal.Entry {
+	return &journal.Entry{Appended: start, Effects: lockcmd.Effects{Orders: orders}}
 }
 
 // orders parses pairs such as "a>b b?>a", in which a question mark makes a claim shared.
-func orders(namespace, pairs string) (all []locktable.LockOrder) {
-	claim := func(s string) locktable.Claim {
+func orders(namespace, pairs string) (all []lockcmd.LockOrder) {
+	claim := func(s string) lockcmd.Claim {
 		if name, shared := strings.CutSuffix(s, "?"); shared {
-			return locktable.Claim{Name: name, Mode: locktable.S}
+			return lockcmd.Claim{Name: name, Mode: lockcmd.S}
 		}
-		return locktable.Claim{Name: s, Mode: locktable.X}
+		return lockcmd.Claim{Name: s, Mode: lockcmd.X}
 	}
 	for pair := range strings.FieldsSeq(pairs) {
 		held, requested, _ := strings.Cut(pair, ">")
-		all = append(all, locktable.LockOrder{Namespace: namespace, Held: claim(held), Requested: claim(requested)})
+		all = append(all, lockcmd.LockOrder{Namespace: namespace, Held: claim(held), Requested: claim(requested)})
 	}
 	return all
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // row is the activity of one scope during one interval.
@@ -55,7 +55,7 @@ type bucket struct {
 	start           time.Time
 	rows            []row // sorted by key; includes the root and the ancestors of every row
 	holds, blockers []Holder
-	droppedHold     locktable.Millis // no hold that is missing for lack of room was longer
+	droppedHold     lockcmd.Millis // no hold that is missing for lack of room was longer
 }
 
 func (b *bucket) sortRows() *bucket {

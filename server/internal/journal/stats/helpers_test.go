@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -33,8 +34,8 @@ func newNode() *node {
 
 func (n *node) now() time.Time { return epoch.Add(n.elapsed + n.skew) }
 
-func (n *node) apply(commands ...locktable.Command) []locktable.Result {
-	effects := n.table.Apply(locktable.Batch{Index: n.table.Index() + 1, Stamp: n.elapsed.Milliseconds(), Commands: commands})
+func (n *node) apply(commands ...lockcmd.Command) []lockcmd.Result {
+	effects := n.table.Apply(lockcmd.Batch{Index: n.table.Index() + 1, Stamp: n.elapsed.Milliseconds(), Commands: commands})
 	entry := &journal.Entry{ProposedLocally: true, Appended: n.now(), Commands: commands, Effects: effects}
 	n.Applied(entry)
 	n.metrics.Applied(entry)
@@ -42,8 +43,8 @@ func (n *node) apply(commands ...locktable.Command) []locktable.Result {
 }
 
 // emit records events without the cost of a lock table.
-func (n *node) emit(events ...locktable.Event) {
-	n.Applied(&journal.Entry{Appended: n.now(), Effects: locktable.Effects{Events: events}})
+func (n *node) emit(events ...lockcmd.Event) {
+	n.Applied(&journal.Entry{Appended: n.now(), Effects: lockcmd.Effects{Events: events}})
 }
 
 func (n *node) sleep(d time.Duration) {
@@ -88,33 +89,33 @@ func (r readable) Subtrees(prefix string) (roots []string) {
 
 type client struct {
 	*node
-	locktable.Caller
+	lockcmd.Caller
 }
 
 func (n *node) client(namespace, host string) client {
-	session := n.apply(&locktable.OpenSession{Namespace: namespace, TTL: 1 << 30, Metadata: host})[0].Session
-	return client{n, locktable.Caller{Session: session}}
+	session := n.apply(&lockcmd.OpenSession{Namespace: namespace, TTL: 1 << 30, Metadata: host})[0].Session
+	return client{n, lockcmd.Caller{Session: session}}
 }
 
-func claims(names ...string) (out []locktable.Claim) {
+func claims(names ...string) (out []lockcmd.Claim) {
 	for _, name := range names {
-		out = append(out, locktable.Claim{Name: name, Mode: locktable.X})
+		out = append(out, lockcmd.Claim{Name: name, Mode: lockcmd.X})
 	}
 	return out
 }
 
 func (c client) acquire(wait time.Duration, names ...string) {
-	c.apply(&locktable.Acquire{
-		Caller: c.Caller, Claims: claims(names...), WaitLimit: wait.Milliseconds(), GrantOptions: locktable.GrantOptions{Metadata: fmt.Sprint(names)},
+	c.apply(&lockcmd.Acquire{
+		Caller: c.Caller, Claims: claims(names...), WaitLimit: wait.Milliseconds(), GrantOptions: lockcmd.GrantOptions{Metadata: fmt.Sprint(names)},
 	})
 }
 
-func (n *node) grantOf(name string) locktable.GrantID {
+func (n *node) grantOf(name string) lockcmd.GrantID {
 	return n.table.Lock("default", name).Holders[0].Grant.ID
 }
 
 func (c client) release(name string) {
-	c.apply(&locktable.Release{Caller: c.Caller, Grant: c.grantOf(name)})
+	c.apply(&lockcmd.Release{Caller: c.Caller, Grant: c.grantOf(name)})
 }
 
 func expect[T any](t *testing.T, what string, got, want T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxMetadataBytes is how much of a session's or grant's metadata is kept.
@@ -13,16 +13,16 @@ const maxMetadataBytes = 256
 
 // Holder is an entry in the list of longest holders or worst blockers.
 type Holder struct {
-	Namespace, Name       string
-	locktable.GrantHolder // without Claims
-	Holding               bool
-	BlockedRequests       uint64
-	BlockedTime           locktable.Millis
+	Namespace, Name     string
+	lockcmd.GrantHolder // without Claims
+	Holding             bool
+	BlockedRequests     uint64
+	BlockedTime         lockcmd.Millis
 
 	cover string // the longest prefix that covers all claims, which a caller must read to see Metadata
 }
 
-func newHolder(namespace, name string, g locktable.GrantHolder) Holder {
+func newHolder(namespace, name string, g lockcmd.GrantHolder) Holder {
 	cover := g.Claims[0].Name
 	for _, c := range g.Claims[1:] {
 		for !lockname.InSubtree(c.Name, cover) {
@@ -33,7 +33,7 @@ func newHolder(namespace, name string, g locktable.GrantHolder) Holder {
 	return Holder{Namespace: namespace, Name: name, GrantHolder: g, cover: cover}
 }
 
-func newBlocker(namespace string, b *locktable.Blocking) Holder {
+func newBlocker(namespace string, b *lockcmd.Blocking) Holder {
 	h := newHolder(namespace, b.Name, b.Holder)
 	h.BlockedRequests, h.BlockedTime = uint64(b.Requests), b.Time
 	return h
@@ -63,7 +63,7 @@ func worstFirst(a, b Holder) int {
 
 type holderKey struct {
 	namespace, name string
-	session         locktable.SessionID // 0 for the longest hold of a lock
+	session         lockcmd.SessionID // 0 for the longest hold of a lock
 }
 
 // holderSet combines the entries of either list.

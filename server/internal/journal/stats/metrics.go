@@ -5,7 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // durationBuckets are in seconds. Cluster time has a resolution of one millisecond.
@@ -18,8 +18,8 @@ type Metrics struct {
 	requests, contended, timeouts prometheus.Counter
 	warned, rejected              prometheus.Counter
 	aborted, reordered            prometheus.Counter
-	outcomes                      [locktable.Suspended + 1]prometheus.Counter // of acquires
-	ends                          [locktable.Moved + 1]prometheus.Counter     // nil if not counted
+	outcomes                      [lockcmd.Suspended + 1]prometheus.Counter // of acquires
+	ends                          [lockcmd.Moved + 1]prometheus.Counter     // nil if not counted
 	wait, hold, queue             prometheus.Histogram
 }
 
@@ -46,20 +46,20 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		warned:    violation("allowed"),
 		rejected:  violation("rejected"),
 		outcomes: [...]prometheus.Counter{
-			locktable.Granted:          outcome("granted"),
-			locktable.Held:             outcome("held"),
-			locktable.WaitLimitReached: outcome("timeout"),
-			locktable.Suspended:        outcome("suspended"),
-			locktable.DeadlockVictim:   outcome("deadlock"),
-			locktable.Cancelled:        outcome("cancelled"),
-			locktable.SessionEnded:     outcome("cancelled"),
-			locktable.Revoked:          outcome("cancelled"),
+			lockcmd.Granted:          outcome("granted"),
+			lockcmd.Held:             outcome("held"),
+			lockcmd.WaitLimitReached: outcome("timeout"),
+			lockcmd.Suspended:        outcome("suspended"),
+			lockcmd.DeadlockVictim:   outcome("deadlock"),
+			lockcmd.Cancelled:        outcome("cancelled"),
+			lockcmd.SessionEnded:     outcome("cancelled"),
+			lockcmd.Revoked:          outcome("cancelled"),
 		},
-		ends: [locktable.Moved + 1]prometheus.Counter{
-			locktable.SessionTTLExpired: expired("session"),
-			locktable.LeaseExpired:      expired("lease"),
-			locktable.MaxHoldExpired:    expired("max_hold"),
-			locktable.RevokedByOperator: counter("revocations_total", "Total number of grants that an operator revoked.")(),
+		ends: [lockcmd.Moved + 1]prometheus.Counter{
+			lockcmd.SessionTTLExpired: expired("session"),
+			lockcmd.LeaseExpired:      expired("lease"),
+			lockcmd.MaxHoldExpired:    expired("max_hold"),
+			lockcmd.RevokedByOperator: counter("revocations_total", "Total number of grants that an operator revoked.")(),
 		},
 		wait:  histogram("wait_duration_seconds", "Time that queued requests waited, with any outcome.", durationBuckets),
 		hold:  histogram("hold_duration_seconds", "Time from a grant to its end.", durationBuckets),
@@ -87,43 +87,43 @@ func (m *Metrics) Applied(e *journal.Entry) {
 		if refusedClaims(c, &effects.Results[i], effects.Events) != nil {
 			m.requests.Inc()
 			m.contended.Inc()
-			if _, ok := c.(*locktable.Acquire); ok {
+			if _, ok := c.(*lockcmd.Acquire); ok {
 				m.outcomes[effects.Results[i].Outcome].Inc()
 			}
 		}
 	}
 }
 
-func (m *Metrics) event(e *locktable.Event) {
+func (m *Metrics) event(e *lockcmd.Event) {
 	//exhaustive:enforce
 	switch e.Kind {
-	case locktable.EventGranted:
+	case lockcmd.EventGranted:
 		m.requests.Inc()
-		m.outcomes[locktable.Granted].Inc()
-	case locktable.EventConverted:
+		m.outcomes[lockcmd.Granted].Inc()
+	case lockcmd.EventConverted:
 		m.requests.Inc()
-	case locktable.EventQueued:
+	case lockcmd.EventQueued:
 		m.requests.Inc()
 		m.contended.Inc()
 		m.queue.Observe(float64(e.QueueLength))
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		m.wait.Observe(float64(e.Waited) / 1000)
 		if e.Converts == 0 {
 			increment(m.outcomes[:], int(e.Outcome))
 		}
-		if e.Outcome == locktable.WaitLimitReached || e.Outcome == locktable.Suspended {
+		if e.Outcome == lockcmd.WaitLimitReached || e.Outcome == lockcmd.Suspended {
 			m.timeouts.Inc()
 		}
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		m.hold.Observe(float64(e.Held) / 1000)
 		increment(m.ends[:], int(e.Ended))
-	case locktable.EventDeadlock:
-		if e.Victim == (locktable.Index{}) {
+	case lockcmd.EventDeadlock:
+		if e.Victim == (lockcmd.Index{}) {
 			m.reordered.Inc()
 		} else {
 			m.aborted.Inc()
 		}
-	case locktable.EventSessionEnded, locktable.EventReleaseRequested:
+	case lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested:
 	}
 }
 

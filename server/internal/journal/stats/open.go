@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Limits of the open bucket. The last cells are reserved for the names that matter most.
@@ -43,7 +43,7 @@ type openBucket struct {
 	cells       []*cell // the first is the root
 	event       uint64  // number of the current event
 	blockers    holderSet
-	droppedHold locktable.Millis // as in bucket
+	droppedHold lockcmd.Millis // as in bucket
 
 	heavyNames, heavyBlockers heavyHitters
 }
@@ -85,17 +85,17 @@ func (b *openBucket) newCell(parent *cell, segment string) *cell {
 	return c
 }
 
-func (b *openBucket) addRefusal(namespace string, claims []locktable.Claim) {
+func (b *openBucket) addRefusal(namespace string, claims []lockcmd.Claim) {
 	b.event++
 	for _, claim := range claims {
 		b.add(namespace, claim.Name, &sample{counters: refusal})
 	}
 }
 
-func (b *openBucket) addEvent(e *locktable.Event) {
+func (b *openBucket) addEvent(e *lockcmd.Event) {
 	b.event++
 	s := sample{counters: countersOf(e), wait: e.Waited, hold: e.Held}
-	if e.Kind == locktable.EventDeadlock {
+	if e.Kind == lockcmd.EventDeadlock {
 		for _, step := range e.Cycle {
 			b.add(e.Namespace, step.Name, &s)
 		}
@@ -163,19 +163,19 @@ func (b *openBucket) admitsNotable(namespace, name string, s *sample) bool {
 	return len(b.cells) < maxNotableCells || b.heavyNames.add(holderKey{namespace, name, 0}, notableWeight+s.wait)
 }
 
-func (b *openBucket) addHold(c *cell, name string, e *locktable.Event) {
+func (b *openBucket) addHold(c *cell, name string, e *lockcmd.Event) {
 	if c.longest.Name != name || c.longest.Namespace != e.Namespace {
 		b.droppedHold = max(b.droppedHold, min(e.Held, c.longest.Held))
 	}
 	if e.Held > c.longest.Held {
-		c.longest = newHolder(e.Namespace, name, locktable.GrantHolder{
+		c.longest = newHolder(e.Namespace, name, lockcmd.GrantHolder{
 			Grant: e.Grant.ID, Claims: e.Claims, Principal: e.Principal, Session: e.Session,
 			SessionMetadata: e.SessionMetadata, Owner: e.Owner, Metadata: e.Metadata, Held: e.Held,
 		})
 	}
 }
 
-func (b *openBucket) addBlocker(namespace string, blocking *locktable.Blocking) {
+func (b *openBucket) addBlocker(namespace string, blocking *lockcmd.Blocking) {
 	key, n := holderKey{namespace, blocking.Name, blocking.Holder.Session}, len(b.blockers)
 	if n < maxLightBlockers || b.blockers[key] != nil || n < maxBlockers && b.heavyBlockers.add(key, blocking.Time) {
 		b.blockers.addBlockers(newBlocker(namespace, blocking))
@@ -206,7 +206,7 @@ type heavyHitters struct {
 
 // add counts a key, and reports whether it has at least 1/32 of the weight so far. Until there have
 // been 64 events, the total is extrapolated, because every key would qualify.
-func (h *heavyHitters) add(key holderKey, weight locktable.Millis) bool {
+func (h *heavyHitters) add(key holderKey, weight lockcmd.Millis) bool {
 	const slots, share, minEvents = 512, 32, 64
 	if h.sketch == nil {
 		h.sketch = must(frequencies.NewLongsSketchWithMaxMapSize(slots))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -92,8 +93,8 @@ func (r *Report) addPresentState(t *locktable.Table) {
 func (q *query) readTable(t *locktable.Table, prefix string, total *Scope) {
 	holders, waiters := t.Occupancy(q.Namespace, prefix)
 	total.Holders, total.Waiters = total.Holders+holders, total.Waiters+waiters
-	allHolding := t.OldestGrants(q.Namespace, prefix, q.Limit, func(namespace string, g locktable.GrantHolder) {
-		first := slices.IndexFunc(g.Claims, func(c locktable.Claim) bool { return lockname.InSubtree(c.Name, prefix) })
+	allHolding := t.OldestGrants(q.Namespace, prefix, q.Limit, func(namespace string, g lockcmd.GrantHolder) {
+		first := slices.IndexFunc(g.Claims, func(c lockcmd.Claim) bool { return lockname.InSubtree(c.Name, prefix) })
 		h := newHolder(namespace, g.Claims[first].Name, g)
 		h.Holding = true
 		q.holding = append(q.holding, h)
@@ -209,7 +210,7 @@ func (q *query) mostContended() (_ []Scope, exact bool) {
 }
 
 func (q *query) longestHolders(total Activity) (top []Holder, exact bool) {
-	ended, dropped := holderSet{}, locktable.Millis(0)
+	ended, dropped := holderSet{}, lockcmd.Millis(0)
 	for _, b := range q.figures.buckets {
 		dropped = max(dropped, b.droppedHold)
 		for _, h := range b.holds {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const second = time.Second
@@ -19,7 +19,7 @@ func scriptedNode() *node {
 
 	a.acquire(0, "orders/1") // at 0 s
 	for range 2 {            // refused, and then retried
-		n.apply(&locktable.Acquire{Caller: locktable.Caller{Session: b.Session, Request: 1}, Claims: claims("orders/1")})
+		n.apply(&lockcmd.Acquire{Caller: lockcmd.Caller{Session: b.Session, Request: 1}, Claims: claims("orders/1")})
 	}
 	b.acquire(time.Hour, "orders/1")
 	d.acquire(2*second, "orders/1")
@@ -31,9 +31,9 @@ func scriptedNode() *node {
 	n.sleep(16 * second)
 	b.release("orders/1") // at 20 s
 	n.sleep(second)
-	n.apply(&locktable.RevokeGrant{Grant: n.grantOf("orders/1")})
+	n.apply(&lockcmd.RevokeGrant{Grant: n.grantOf("orders/1")})
 
-	n.apply(&locktable.Acquire{Caller: d.Caller, Claims: claims("orders/2", "orders/3"), GrantOptions: locktable.GrantOptions{Lease: 3000}})
+	n.apply(&lockcmd.Acquire{Caller: d.Caller, Claims: claims("orders/2", "orders/3"), GrantOptions: lockcmd.GrantOptions{Lease: 3000}})
 	n.sleep(3 * second) // the lease expires at 24 s
 
 	a.acquire(0, "jobs/x")
@@ -42,7 +42,7 @@ func scriptedNode() *node {
 	b.acquire(time.Hour, "jobs/x") // the victim
 	d.acquire(time.Hour, "jobs/x")
 	n.sleep(second)
-	n.apply(&locktable.CloseSession{Session: d.Session})
+	n.apply(&lockcmd.CloseSession{Session: d.Session})
 	n.sleep(25 * second)
 	return n
 }
@@ -115,7 +115,7 @@ func TestMetricsMatchScriptedWorkload(t *testing.T) {
 func TestSuspendedRequestsAreCountedOnce(t *testing.T) {
 	n := newNode()
 	a := n.client("default", "a")
-	n.apply(&locktable.Freeze{Namespace: "default", Reason: "repairs"})
+	n.apply(&lockcmd.Freeze{Namespace: "default", Reason: "repairs"})
 	a.acquire(0, "doc")
 	a.acquire(second, "doc")
 	n.sleep(second)
@@ -125,10 +125,10 @@ func TestSuspendedRequestsAreCountedOnce(t *testing.T) {
 func TestConversionsAreRequestsButNotAcquisitions(t *testing.T) {
 	n := newNode()
 	a, b := n.client("default", "a"), n.client("default", "b")
-	shared := []locktable.Claim{{Name: "doc", Mode: locktable.S}}
-	grant := n.apply(&locktable.Acquire{Caller: a.Caller, Claims: shared}, &locktable.Acquire{Caller: b.Caller, Claims: shared})[1].Grant.ID
-	for _, wait := range []locktable.Millis{0, 5000} {
-		n.apply(&locktable.Convert{Caller: b.Caller, Grant: grant, Mode: locktable.X, WaitLimit: wait})
+	shared := []lockcmd.Claim{{Name: "doc", Mode: lockcmd.S}}
+	grant := n.apply(&lockcmd.Acquire{Caller: a.Caller, Claims: shared}, &lockcmd.Acquire{Caller: b.Caller, Claims: shared})[1].Grant.ID
+	for _, wait := range []lockcmd.Millis{0, 5000} {
+		n.apply(&lockcmd.Convert{Caller: b.Caller, Grant: grant, Mode: lockcmd.X, WaitLimit: wait})
 	}
 	n.sleep(second)
 	a.release("doc")
@@ -142,7 +142,7 @@ func TestPercentilesAreWithinTwoPercent(t *testing.T) {
 	n := newNode()
 	for i := range int64(1000) {
 		n.sleep(second)
-		n.emit(locktable.Event{Kind: locktable.EventGrantEnded, Namespace: "default", Claims: claims("a"), Held: (i + 1) * 10})
+		n.emit(lockcmd.Event{Kind: lockcmd.EventGrantEnded, Namespace: "default", Claims: claims("a"), Held: (i + 1) * 10})
 	}
 	hold := n.report("a", window(time.Hour)).Total.Hold
 	for want, got := range map[time.Duration]time.Duration{5 * second: hold.P50, 9 * second: hold.P90, 9900 * time.Millisecond: hold.P99} {
@@ -172,7 +172,7 @@ func TestReportOmitsHiddenLocks(t *testing.T) {
 		expect(t, "children", names(r.Children), []string{"open", "team/mine"})
 		expect(t, "blockers", describe(r.WorstBlockers), []string{"mixed open/1 1s" + state + " blocked 1 for 1s"})
 		expect(t, "metadata for an administrator", n.report("team/mine").WorstBlockers[0].Metadata, "[team secret/1]")
-		n.apply(&locktable.CloseSession{Session: spy.Session}, &locktable.CloseSession{Session: mixed.Session})
+		n.apply(&lockcmd.CloseSession{Session: spy.Session}, &lockcmd.CloseSession{Session: mixed.Session})
 	}
 }
 
@@ -181,7 +181,7 @@ func TestLongQueueIsNotScannedCompletely(t *testing.T) {
 	c := n.client("default", "a")
 	const waiters = maxWaiterClaims / 2
 	for i := range waiters + 1 {
-		n.apply(&locktable.Acquire{Caller: c.Caller, Owner: fmt.Sprint(i), Claims: claims("a/b"), WaitLimit: 5000})
+		n.apply(&lockcmd.Acquire{Caller: c.Caller, Owner: fmt.Sprint(i), Claims: claims("a/b"), WaitLimit: 5000})
 	}
 	n.sleep(second)
 	r := n.report("a")
@@ -195,7 +195,7 @@ func TestLongestHolderIsFoundAmongManySessions(t *testing.T) {
 	n := newNode()
 	n.client("default", "stuck").acquire(0, "a")
 	for range 25_000 {
-		n.apply(&locktable.Acquire{Namespace: "default", TTL: 1000, Claims: claims("a")})
+		n.apply(&lockcmd.Acquire{Namespace: "default", TTL: 1000, Claims: claims("a")})
 	}
 	r := n.report("")
 	expect(t, "holders", []any{describe(r.LongestHolders), r.LongestHoldersExact}, []any{[]string{"stuck a 0s holding"}, true})
@@ -205,9 +205,9 @@ func TestLongestHolderIsFoundAmongManySessions(t *testing.T) {
 // HF-19.4: another cluster served the namespace for a part of the period.
 func TestNothingIsExactAcrossAMove(t *testing.T) {
 	n := newNode()
-	n.apply(&locktable.EnableSharding{Name: "west"}, &locktable.Reconcile{})
+	n.apply(&lockcmd.EnableSharding{Name: "west"}, &lockcmd.Reconcile{})
 	n.sleep(time.Minute)
-	n.apply(&locktable.SetPlacement{Placement: locktable.Placement{Namespace: "default", Generation: 1}})
+	n.apply(&lockcmd.SetPlacement{Placement: lockcmd.Placement{Namespace: "default", Generation: 1}})
 	n.sleep(time.Minute)
 	n.client("default", "a").acquire(0, "used")
 	marks := func(r *Report) []any {
@@ -223,11 +223,11 @@ func TestNothingIsExactAcrossAMove(t *testing.T) {
 func TestUpgradeBelowThePrefixIsContended(t *testing.T) {
 	n := newNode()
 	a, b := n.client("default", "a"), n.client("default", "b")
-	share := func(c client) locktable.GrantID {
-		return n.apply(&locktable.Acquire{Caller: c.Caller, Claims: []locktable.Claim{{Name: "db/t", Mode: locktable.IX}}})[0].Grant.ID
+	share := func(c client) lockcmd.GrantID {
+		return n.apply(&lockcmd.Acquire{Caller: c.Caller, Claims: []lockcmd.Claim{{Name: "db/t", Mode: lockcmd.IX}}})[0].Grant.ID
 	}
 	share(a)
-	n.apply(&locktable.Convert{Caller: b.Caller, Grant: share(b), Mode: locktable.X, WaitLimit: 60_000})
+	n.apply(&lockcmd.Convert{Caller: b.Caller, Grant: share(b), Mode: lockcmd.X, WaitLimit: 60_000})
 	n.sleep(5 * second)
 	r := n.report("db")
 	expect(t, "waiting time", []any{r.MostContended[0].Waited, r.MostContendedExact}, []any{5 * second, true})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxClockStep is how far the time of an entry may lie before that of an earlier one. After a larger
@@ -65,7 +65,7 @@ func (r *Recorder) Applied(e *journal.Entry) {
 		if claims := refusedClaims(c, &effects.Results[i], effects.Events); claims != nil {
 			r.open.addRefusal(effects.Results[i].Namespace, claims)
 		}
-		if c, ok := c.(*locktable.SetPlacement); ok && effects.Admission != nil && effects.Admission.ArrivedAt(c.Placement.Namespace) == effects.Index {
+		if c, ok := c.(*lockcmd.SetPlacement); ok && effects.Admission != nil && effects.Admission.ArrivedAt(c.Placement.Namespace) == effects.Index {
 			r.arrivals[strings.Clone(c.Placement.Namespace)] = r.latest
 		}
 	}

@@ -11,17 +11,17 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-func granted(namespace, name string) locktable.Event {
-	return locktable.Event{Kind: locktable.EventGranted, Namespace: namespace, Claims: claims(name)}
+func granted(namespace, name string) lockcmd.Event {
+	return lockcmd.Event{Kind: lockcmd.EventGranted, Namespace: namespace, Claims: claims(name)}
 }
 
-func timedOut(name string, waited locktable.Millis) locktable.Event {
-	return locktable.Event{
-		Kind: locktable.EventOutcome, Outcome: locktable.WaitLimitReached, Namespace: "default", Claims: claims(name), Waited: waited,
-		Blocking: &locktable.Blocking{Name: name, Holder: locktable.GrantHolder{Claims: claims(name)}, Requests: 1, Time: waited},
+func timedOut(name string, waited lockcmd.Millis) lockcmd.Event {
+	return lockcmd.Event{
+		Kind: lockcmd.EventOutcome, Outcome: lockcmd.WaitLimitReached, Namespace: "default", Claims: claims(name), Waited: waited,
+		Blocking: &lockcmd.Blocking{Name: name, Holder: lockcmd.GrantHolder{Claims: claims(name)}, Requests: 1, Time: waited},
 	}
 }
 
@@ -68,7 +68,7 @@ func TestSnapshotAndClockStepTruncateThePeriod(t *testing.T) {
 	verify("snapshot", n.now(), true, 0)
 	expect(t, "current holders", len(n.report("").LongestHolders), 2)
 	replayed := n.now().Add(-time.Minute)
-	n.Applied(&journal.Entry{Appended: replayed, Effects: locktable.Effects{Events: []locktable.Event{granted("default", "a")}}})
+	n.Applied(&journal.Entry{Appended: replayed, Effects: lockcmd.Effects{Events: []lockcmd.Event{granted("default", "a")}}})
 	verify("replay", replayed, true, 1)
 	n.sleep(10 * time.Minute)
 	expect(t, "truncated later", n.report("").Truncated, false)
@@ -85,7 +85,7 @@ func TestAccuracyIsTruthful(t *testing.T) {
 			name := fmt.Sprintf("p%d/%d/%d", random.IntN(3), zipf.Uint64(), random.IntN(2))
 			e := granted("default", name)
 			if random.IntN(10) == 0 {
-				e.Kind = locktable.EventQueued
+				e.Kind = lockcmd.EventQueued
 			}
 			for n.emit(e); name != ""; name = parentOf(name) {
 				truth[name]++
@@ -157,7 +157,7 @@ func fill(t *testing.T, total int, use func(n *node, i int)) *node {
 func TestMemoryIsBoundedWithAMillionNames(t *testing.T) {
 	n := fill(t, 1_000_000, func(n *node, i int) {
 		e := granted("default", "users/"+strconv.Itoa(i))
-		n.emit(e, locktable.Event{Kind: locktable.EventGrantEnded, Namespace: "default", Claims: e.Claims, Held: int64(i)})
+		n.emit(e, lockcmd.Event{Kind: lockcmd.EventGrantEnded, Namespace: "default", Claims: e.Claims, Held: int64(i)})
 		if i > 999_900 {
 			n.emit(granted("small", "jobs/nightly"))
 		}
@@ -182,18 +182,18 @@ func TestMemoryIsBoundedWithHostileInput(t *testing.T) {
 		e.Namespace, e.Owner, e.Metadata, e.SessionMetadata = "n"+id, id+long[:120], id+long, id+long
 		e.Blocking.Holder.Metadata, e.Blocking.Holder.SessionMetadata = e.Metadata, e.SessionMetadata
 		n.emit(e)
-		e.Kind, e.Held = locktable.EventGrantEnded, int64(i)
+		e.Kind, e.Held = lockcmd.EventGrantEnded, int64(i)
 		n.emit(e)
 	})
 }
 
 // uncontended returns an entry that acquires and releases 4,096 locks.
-func uncontended() *locktable.Effects {
-	effects := &locktable.Effects{}
+func uncontended() *lockcmd.Effects {
+	effects := &lockcmd.Effects{}
 	for i := range 4096 {
 		e := granted("default", fmt.Sprintf("bench/%d/%d", i%4, i))
 		effects.Events = append(effects.Events, e,
-			locktable.Event{Kind: locktable.EventGrantEnded, Namespace: "default", Claims: e.Claims, Held: int64(i % 50)})
+			lockcmd.Event{Kind: lockcmd.EventGrantEnded, Namespace: "default", Claims: e.Claims, Held: int64(i % 50)})
 	}
 	return effects
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Counter identifies a count in Activity. LockActivity in stats.proto defines each of them.
@@ -40,50 +40,50 @@ const refusal counterSet = 1<<Requests | 1<<Contended | 1<<Refused
 // sample is what one event adds to a scope.
 type sample struct {
 	counters   counterSet
-	wait, hold locktable.Millis // valid with waitsEnded and holdsEnded
+	wait, hold lockcmd.Millis // valid with waitsEnded and holdsEnded
 	queue      int
 }
 
 // countersOf returns the counters that an event increments (HF-19.1).
-func countersOf(e *locktable.Event) counterSet {
+func countersOf(e *lockcmd.Event) counterSet {
 	//exhaustive:enforce
 	switch e.Kind {
-	case locktable.EventGranted:
+	case lockcmd.EventGranted:
 		return 1<<Requests | 1<<Acquisitions
-	case locktable.EventConverted:
+	case lockcmd.EventConverted:
 		return 1 << Requests
-	case locktable.EventQueued:
+	case lockcmd.EventQueued:
 		return 1<<Requests | 1<<Contended
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		return 1<<waitsEnded | countersOfOutcome(e)
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		return 1<<holdsEnded | countersOfEnd(e.Ended)
-	case locktable.EventDeadlock:
+	case lockcmd.EventDeadlock:
 		return 1 << Deadlocks
-	case locktable.EventSessionEnded, locktable.EventReleaseRequested:
+	case lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested:
 	}
 	return 0
 }
 
-func countersOfOutcome(e *locktable.Event) counterSet {
+func countersOfOutcome(e *lockcmd.Event) counterSet {
 	switch e.Outcome {
-	case locktable.Granted:
+	case lockcmd.Granted:
 		if e.Converts == 0 {
 			return 1 << Acquisitions
 		}
-	case locktable.WaitLimitReached, locktable.Suspended:
+	case lockcmd.WaitLimitReached, lockcmd.Suspended:
 		return 1 << Timeouts
-	case locktable.Cancelled, locktable.SessionEnded, locktable.Revoked:
+	case lockcmd.Cancelled, lockcmd.SessionEnded, lockcmd.Revoked:
 		return 1 << Cancellations
 	}
 	return 0
 }
 
-func countersOfEnd(reason locktable.EndReason) counterSet {
+func countersOfEnd(reason lockcmd.EndReason) counterSet {
 	switch reason {
-	case locktable.SessionTTLExpired, locktable.LeaseExpired, locktable.MaxHoldExpired:
+	case lockcmd.SessionTTLExpired, lockcmd.LeaseExpired, lockcmd.MaxHoldExpired:
 		return 1 << Expirations
-	case locktable.RevokedByOperator:
+	case lockcmd.RevokedByOperator:
 		return 1 << Revocations
 	}
 	return 0
@@ -91,25 +91,25 @@ func countersOfEnd(reason locktable.EndReason) counterSet {
 
 // refusedClaims returns the locks of a new request that was refused, for which there is no event.
 // It returns nil for any other command.
-func refusedClaims(command locktable.Command, result *locktable.Result, events []locktable.Event) []locktable.Claim {
-	if !locktable.IsRefusal(command, result) || result.First != 0 || wasQueued(result.At, events) {
+func refusedClaims(command lockcmd.Command, result *lockcmd.Result, events []lockcmd.Event) []lockcmd.Claim {
+	if !lockcmd.IsRefusal(command, result) || result.First != 0 || wasQueued(result.At, events) {
 		return nil
 	}
-	if c, ok := command.(*locktable.Acquire); ok {
+	if c, ok := command.(*lockcmd.Acquire); ok {
 		return c.Claims
 	}
-	if _, ok := command.(*locktable.Convert); ok {
-		return []locktable.Claim{{Name: result.Converting}}
+	if _, ok := command.(*lockcmd.Convert); ok {
+		return []lockcmd.Claim{{Name: result.Converting}}
 	}
 	return nil
 }
 
 // wasQueued reports whether the command at a position queued a request. A non-reentrant one can be queued and
 // then end as Held within the same command, and its events have already counted it.
-func wasQueued(at locktable.Index, events []locktable.Event) bool {
-	i, _ := slices.BinarySearchFunc(events, at.Offset, func(e locktable.Event, offset uint32) int { return cmp.Compare(e.At.Offset, offset) })
+func wasQueued(at lockcmd.Index, events []lockcmd.Event) bool {
+	i, _ := slices.BinarySearchFunc(events, at.Offset, func(e lockcmd.Event, offset uint32) int { return cmp.Compare(e.At.Offset, offset) })
 	for ; i < len(events) && events[i].At == at; i++ {
-		if events[i].Kind == locktable.EventQueued {
+		if events[i].Kind == lockcmd.EventQueued {
 			return true
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/DataDog/sketches-go/ddsketch/mapping"
 	"github.com/DataDog/sketches-go/ddsketch/store"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // relativeError bounds the error of a percentile (HF-19.4).
@@ -43,7 +43,7 @@ func (t *tally) add(s *sample) {
 	}
 }
 
-func (d *distribution) add(ms locktable.Millis) {
+func (d *distribution) add(ms lockcmd.Millis) {
 	d.total, d.max = d.total+uint64(ms), max(d.max, uint64(ms))
 	check(d.ensureSketch().Add(float64(ms)))
 }
@@ -136,7 +136,7 @@ func (d *distribution) summary(count uint64) Durations {
 }
 
 // duration converts milliseconds. It saturates at 292 years, which the holds of a million locks can exceed.
-func duration[N uint64 | locktable.Millis](ms N) time.Duration {
+func duration[N uint64 | lockcmd.Millis](ms N) time.Duration {
 	return time.Duration(min(ms, math.MaxInt64/1_000_000)) * time.Millisecond
 }
 

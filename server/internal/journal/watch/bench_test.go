@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // BenchmarkApplied measures the cost per event on the apply goroutine.
@@ -19,15 +19,15 @@ func BenchmarkApplied(b *testing.B) {
 				}
 			}
 			for i := range c.sessions {
-				if _, err := h.Session(locktable.SessionID(i+1), ""); err != nil {
+				if _, err := h.Session(lockcmd.SessionID(i+1), ""); err != nil {
 					b.Fatal(err)
 				}
 			}
-			var batch []locktable.Event
+			var batch []lockcmd.Event
 			for i := range 1000 {
-				e := outcomeOf(locktable.SessionID(i*7+1), 1, fmt.Sprintf("orders/%d/lines/%d", i, i))
+				e := outcomeOf(lockcmd.SessionID(i*7+1), 1, fmt.Sprintf("orders/%d/lines/%d", i, i))
 				if i%2 == 0 {
-					e.Kind = locktable.EventGranted
+					e.Kind = lockcmd.EventGranted
 				}
 				batch = append(batch, e)
 			}
@@ -35,7 +35,7 @@ func BenchmarkApplied(b *testing.B) {
 			index := uint64(0)
 			for n := b.N; n > 0; n -= len(batch) {
 				index++
-				h.Applied(&journal.Entry{Effects: locktable.Effects{Index: index, Events: batch[:min(n, len(batch))]}})
+				h.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: index, Events: batch[:min(n, len(batch))]}})
 			}
 		})
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func TestCursorFromOtherIncarnationIsCompacted(t *testing.T) {
@@ -17,7 +17,7 @@ func TestCursorFromOtherIncarnationIsCompacted(t *testing.T) {
 	if _, err := other.Session(7, cursor); !errors.Is(err, ErrCompacted) {
 		t.Errorf("cursor from another cluster: got %v, want ErrCompacted", err)
 	}
-	f.batch(&locktable.Recover{Epoch: 3})
+	f.batch(&lockcmd.Recover{Epoch: 3})
 	if _, err := f.Session(7, cursor); !errors.Is(err, ErrCompacted) {
 		t.Errorf("cursor from an older epoch: got %v, want ErrCompacted", err)
 	}

@@ -3,7 +3,7 @@ package watch
 import (
 	"encoding/binary"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Flags for the optional field groups of an encoded event.
@@ -24,7 +24,7 @@ const (
 
 // appendEvent encodes e for storage in a ring. The format never leaves the process, so it is
 // unversioned and can change freely.
-func appendEvent(b []byte, e *locktable.Event) []byte {
+func appendEvent(b []byte, e *lockcmd.Event) []byte {
 	flags := flagsOf(e)
 	b = binary.AppendUvarint(append(b, byte(e.Kind)), uint64(flags))
 	b = appendIndex(b, e.At)
@@ -77,7 +77,7 @@ func appendEvent(b []byte, e *locktable.Event) []byte {
 	return b
 }
 
-func flagsOf(e *locktable.Event) (flags int) {
+func flagsOf(e *lockcmd.Event) (flags int) {
 	g := &e.Grant
 	if g.ID != 0 || g.Token != 0 || g.Depth != 0 || g.Deadlines.Session != 0 || len(g.Claims) > 0 {
 		flags |= hasGrant
@@ -85,7 +85,7 @@ func flagsOf(e *locktable.Event) (flags int) {
 	if g.Deadlines.Lease != 0 || g.Deadlines.MaxHold != 0 {
 		flags |= hasDeadlines
 	}
-	if e.Outcome != 0 || e.Arrival != (locktable.Index{}) || e.Converts != 0 {
+	if e.Outcome != 0 || e.Arrival != (lockcmd.Index{}) || e.Converts != 0 {
 		flags |= hasOutcome
 	}
 	switch {
@@ -101,7 +101,7 @@ func flagsOf(e *locktable.Event) (flags int) {
 	if e.Cause != nil {
 		flags |= hasCause
 	}
-	if len(e.Cycle) > 0 || e.Victim != (locktable.Index{}) {
+	if len(e.Cycle) > 0 || e.Victim != (lockcmd.Index{}) {
 		flags |= hasCycle
 	}
 	if len(g.Parents) > 0 {
@@ -122,7 +122,7 @@ func flagsOf(e *locktable.Event) (flags int) {
 // appendFixed64 encodes values that are usually large, for which a varint would be slower.
 func appendFixed64(b []byte, v uint64) []byte { return binary.LittleEndian.AppendUint64(b, v) }
 
-func appendIndex(b []byte, i locktable.Index) []byte {
+func appendIndex(b []byte, i lockcmd.Index) []byte {
 	b = appendFixed64(b, i.Entry)
 	return binary.AppendUvarint(b, uint64(i.Offset))
 }
@@ -132,7 +132,7 @@ func appendString(b []byte, s string) []byte {
 	return append(b, s...)
 }
 
-func appendClaims(b []byte, claims []locktable.Claim) []byte {
+func appendClaims(b []byte, claims []lockcmd.Claim) []byte {
 	b = binary.AppendUvarint(b, uint64(len(claims)))
 	for i := range claims {
 		b = append(b, byte(claims[i].Mode))
@@ -145,7 +145,7 @@ func appendClaims(b []byte, claims []locktable.Claim) []byte {
 	return b
 }
 
-func appendCycle(b []byte, cycle []locktable.CycleStep) []byte {
+func appendCycle(b []byte, cycle []lockcmd.CycleStep) []byte {
 	b = binary.AppendUvarint(b, uint64(len(cycle)))
 	for i := range cycle {
 		s := &cycle[i]
@@ -166,25 +166,25 @@ type eventReader struct {
 }
 
 // readEvent decodes an event. The result does not alias data.
-func readEvent(data []byte) (e locktable.Event) {
+func readEvent(data []byte) (e lockcmd.Event) {
 	r := eventReader{data: data, str: string(data)}
-	e.Kind = locktable.EventKind(r.byte())
+	e.Kind = lockcmd.EventKind(r.byte())
 	flags := r.uvarint()
-	e.At, e.Session, e.Request = r.index(), locktable.SessionID(r.fixed64()), r.uvarint()
+	e.At, e.Session, e.Request = r.index(), lockcmd.SessionID(r.fixed64()), r.uvarint()
 	e.Namespace, e.Principal, e.Owner = r.string(), r.string(), r.string()
 	if flags&hasGrant != 0 {
 		g := &e.Grant
-		g.ID = locktable.GrantID(r.fixed64())
-		g.Token = locktable.Token(uint64(g.ID) + r.uvarint())
+		g.ID = lockcmd.GrantID(r.fixed64())
+		g.Token = lockcmd.Token(uint64(g.ID) + r.uvarint())
 		g.Depth = uint32(r.uvarint())
-		g.Deadlines.Session = locktable.Millis(r.fixed64())
+		g.Deadlines.Session = lockcmd.Millis(r.fixed64())
 		g.Claims = r.claims()
 	}
 	if flags&hasDeadlines != 0 {
-		e.Grant.Deadlines.Lease, e.Grant.Deadlines.MaxHold = locktable.Millis(r.fixed64()), locktable.Millis(r.fixed64())
+		e.Grant.Deadlines.Lease, e.Grant.Deadlines.MaxHold = lockcmd.Millis(r.fixed64()), lockcmd.Millis(r.fixed64())
 	}
 	if flags&hasOutcome != 0 {
-		e.Outcome, e.Arrival, e.Converts = locktable.Outcome(r.byte()), r.index(), locktable.GrantID(r.uvarint())
+		e.Outcome, e.Arrival, e.Converts = lockcmd.Outcome(r.byte()), r.index(), lockcmd.GrantID(r.uvarint())
 	}
 	switch {
 	case flags&hasGrantClaims != 0:
@@ -193,26 +193,26 @@ func readEvent(data []byte) (e locktable.Event) {
 		e.Claims = r.claims()
 	}
 	if flags&hasEndReason != 0 {
-		e.Ended, e.Detail = locktable.EndReason(r.byte()), r.string()
+		e.Ended, e.Detail = lockcmd.EndReason(r.byte()), r.string()
 	}
 	if flags&hasCause != 0 {
-		e.Cause = &locktable.Cause{Code: locktable.CauseCode(r.byte()), Numbers: [4]int64{int64(r.fixed64())}}
+		e.Cause = &lockcmd.Cause{Code: lockcmd.CauseCode(r.byte()), Numbers: [4]int64{int64(r.fixed64())}}
 	}
 	if flags&hasCycle != 0 {
 		e.Victim, e.Cycle = r.index(), r.cycle()
 	}
 	if flags&hasParents != 0 {
 		for range r.uvarint() {
-			e.Grant.Parents = append(e.Grant.Parents, locktable.GrantID(r.fixed64()))
+			e.Grant.Parents = append(e.Grant.Parents, lockcmd.GrantID(r.fixed64()))
 		}
 	}
 	switch {
 	case flags&hasOperatorNotice != 0:
-		e.Grant.Notice = &locktable.ReleaseNotice{
-			ByOperator: true, ForMove: flags&hasMoveNotice != 0, Reason: r.string(), Deadline: locktable.Millis(r.fixed64()),
+		e.Grant.Notice = &lockcmd.ReleaseNotice{
+			ByOperator: true, ForMove: flags&hasMoveNotice != 0, Reason: r.string(), Deadline: lockcmd.Millis(r.fixed64()),
 		}
 	case flags&hasNotice != 0:
-		e.Grant.Notice = &locktable.ReleaseNotice{}
+		e.Grant.Notice = &lockcmd.ReleaseNotice{}
 	}
 	return e
 }
@@ -239,8 +239,8 @@ func (r *eventReader) fixed64() uint64 {
 	return v
 }
 
-func (r *eventReader) index() locktable.Index {
-	return locktable.Index{Entry: r.fixed64(), Offset: uint32(r.uvarint())}
+func (r *eventReader) index() lockcmd.Index {
+	return lockcmd.Index{Entry: r.fixed64(), Offset: uint32(r.uvarint())}
 }
 
 func (r *eventReader) string() string {
@@ -250,14 +250,14 @@ func (r *eventReader) string() string {
 	return r.str[at : at+n]
 }
 
-func (r *eventReader) claims() []locktable.Claim {
+func (r *eventReader) claims() []lockcmd.Claim {
 	n := r.uvarint()
 	if n == 0 {
 		return nil
 	}
-	claims := make([]locktable.Claim, n)
+	claims := make([]lockcmd.Claim, n)
 	for i := range claims {
-		claims[i].Mode = locktable.Mode(r.byte())
+		claims[i].Mode = lockcmd.Mode(r.byte())
 		claims[i].Name = r.string()
 		claims[i].Take = uint32(r.uvarint())
 		if claims[i].Take > 0 {
@@ -267,17 +267,17 @@ func (r *eventReader) claims() []locktable.Claim {
 	return claims
 }
 
-func (r *eventReader) cycle() []locktable.CycleStep {
+func (r *eventReader) cycle() []lockcmd.CycleStep {
 	n := r.uvarint()
 	if n == 0 {
 		return nil
 	}
-	cycle := make([]locktable.CycleStep, n)
+	cycle := make([]lockcmd.CycleStep, n)
 	for i := range cycle {
 		s := &cycle[i]
-		s.Session, s.Owner = locktable.SessionID(r.uvarint()), r.string()
+		s.Session, s.Owner = lockcmd.SessionID(r.uvarint()), r.string()
 		s.Request, s.Arrival = r.uvarint(), r.index()
-		s.Mode, s.Name = locktable.Mode(r.byte()), r.string()
+		s.Mode, s.Name = lockcmd.Mode(r.byte()), r.string()
 	}
 	return cycle
 }

@@ -4,12 +4,12 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func TestEncodingKeepsReleaseNotice(t *testing.T) {
-	for _, want := range []*locktable.ReleaseNotice{nil, {}, {ByOperator: true, Reason: "drain", Deadline: 7}, {ByOperator: true, ForMove: true}} {
-		e := locktable.Event{Kind: locktable.EventReleaseRequested, Grant: locktable.GrantInfo{ID: 1, Notice: want}}
+	for _, want := range []*lockcmd.ReleaseNotice{nil, {}, {ByOperator: true, Reason: "drain", Deadline: 7}, {ByOperator: true, ForMove: true}} {
+		e := lockcmd.Event{Kind: lockcmd.EventReleaseRequested, Grant: lockcmd.GrantInfo{ID: 1, Notice: want}}
 		if got := readEvent(appendEvent(nil, &e)).Grant.Notice; !reflect.DeepEqual(got, want) {
 			t.Errorf("got notice %+v, want %+v", got, want)
 		}

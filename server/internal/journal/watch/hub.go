@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var (
@@ -41,7 +41,7 @@ type Hub struct {
 	incarnation   Incarnation
 	head          position // end of the last applied entry
 	generation    int      // incremented by Restored to invalidate subscriptions
-	sessions      map[locktable.SessionID]*topic
+	sessions      map[lockcmd.SessionID]*topic
 	prefixes      map[string]map[string]*topic // by namespace, then prefix
 	encoded       []byte                       // scratch: the current event, encoded
 	matched       []*topic                     // scratch for matchingTopics
@@ -73,7 +73,7 @@ func New(cfg Config) *Hub {
 	return &Hub{
 		sessionEvents: empty,
 		lockEvents:    empty,
-		sessions:      make(map[locktable.SessionID]*topic),
+		sessions:      make(map[lockcmd.SessionID]*topic),
 		prefixes:      make(map[string]map[string]*topic),
 	}
 }
@@ -90,7 +90,7 @@ func (h *Hub) Applied(a *journal.Entry) {
 		if isSessionEvent(event) {
 			h.addSessionEvent(event, pos)
 		}
-		if event.Kind != locktable.EventSessionEnded {
+		if event.Kind != lockcmd.EventSessionEnded {
 			h.addLockEvent(event, pos)
 		}
 	}
@@ -99,11 +99,11 @@ func (h *Hub) Applied(a *journal.Entry) {
 
 // HasRemoteOutcome reports whether events include an outcome for a session that has no subscription
 // on this node. That session's client is probably waiting on another node.
-func (h *Hub) HasRemoteOutcome(events []locktable.Event) bool {
+func (h *Hub) HasRemoteOutcome(events []lockcmd.Event) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for i := range events {
-		if e := &events[i]; e.Kind == locktable.EventOutcome && h.sessions[e.Session] == nil {
+		if e := &events[i]; e.Kind == lockcmd.EventOutcome && h.sessions[e.Session] == nil {
 			return true
 		}
 	}
@@ -111,7 +111,7 @@ func (h *Hub) HasRemoteOutcome(events []locktable.Event) bool {
 }
 
 // addSessionEvent appends h.encoded to the session ring, evicting old events as needed.
-func (h *Hub) addSessionEvent(e *locktable.Event, pos position) {
+func (h *Hub) addSessionEvent(e *lockcmd.Event, pos position) {
 	r := &h.sessionEvents
 	for r.full() {
 		if t := h.sessions[r.at(r.from).session]; t != nil {
@@ -126,7 +126,7 @@ func (h *Hub) addSessionEvent(e *locktable.Event, pos position) {
 }
 
 // addLockEvent appends h.encoded to the lock ring, evicting old events as needed.
-func (h *Hub) addLockEvent(e *locktable.Event, pos position) {
+func (h *Hub) addLockEvent(e *lockcmd.Event, pos position) {
 	r := &h.lockEvents
 	for r.full() || len(h.prefixRefs)*refBytes >= r.maxBytes {
 		for len(h.prefixRefs) > 0 && h.prefixRefs[0].number == r.from {
@@ -150,12 +150,12 @@ func (h *Hub) addLockEvent(e *locktable.Event, pos position) {
 func (h *Hub) updateIncarnation(a *journal.Entry) {
 	for i, command := range a.Commands {
 		switch c := command.(type) { //nolint:gochecksumtype // no other command changes the incarnation
-		case *locktable.Bootstrap:
+		case *lockcmd.Bootstrap:
 			if h.incarnation.ClusterID == "" {
 				h.incarnation = Incarnation{ClusterID: c.ClusterID, Epoch: h.incarnation.Epoch}
 			}
-		case *locktable.Recover:
-			if i >= len(a.Effects.Results) || a.Effects.Results[i].Outcome == locktable.Done {
+		case *lockcmd.Recover:
+			if i >= len(a.Effects.Results) || a.Effects.Results[i].Outcome == lockcmd.Done {
 				h.incarnation = Incarnation{ClusterID: h.incarnation.ClusterID, Epoch: c.Epoch}
 			}
 		}
@@ -197,7 +197,7 @@ func (h *Hub) forEachTopic(f func(*topic)) {
 
 // matchingTopics returns the prefix topics that match e, possibly with duplicates. The result is
 // valid until the next call.
-func (h *Hub) matchingTopics(e *locktable.Event) []*topic {
+func (h *Hub) matchingTopics(e *lockcmd.Event) []*topic {
 	h.matched = h.matched[:0]
 	prefixes := h.prefixes[e.Namespace]
 	if prefixes == nil {
@@ -221,20 +221,20 @@ func (h *Hub) matchingTopics(e *locktable.Event) []*topic {
 
 // isSessionEvent reports whether e goes to its session's stream, which omits changes that the
 // client learns from the responses to its own commands.
-func isSessionEvent(e *locktable.Event) bool {
+func isSessionEvent(e *lockcmd.Event) bool {
 	//exhaustive:enforce
 	switch e.Kind {
-	case locktable.EventOutcome, locktable.EventSessionEnded, locktable.EventReleaseRequested:
+	case lockcmd.EventOutcome, lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested:
 		return true
-	case locktable.EventGrantEnded:
-		return e.Ended != locktable.Released
-	case locktable.EventQueued, locktable.EventGranted, locktable.EventConverted, locktable.EventDeadlock:
+	case lockcmd.EventGrantEnded:
+		return e.Ended != lockcmd.Released
+	case lockcmd.EventQueued, lockcmd.EventGranted, lockcmd.EventConverted, lockcmd.EventDeadlock:
 	}
 	return false
 }
 
 // forEachName calls f with every lock name in e.
-func forEachName(e *locktable.Event, f func(string)) {
+func forEachName(e *lockcmd.Event, f func(string)) {
 	claims := e.Claims
 	if len(claims) == 0 {
 		claims = e.Grant.Claims
@@ -242,7 +242,7 @@ func forEachName(e *locktable.Event, f func(string)) {
 	for _, c := range claims {
 		f(c.Name)
 	}
-	if e.Kind == locktable.EventDeadlock {
+	if e.Kind == lockcmd.EventDeadlock {
 		for _, s := range e.Cycle {
 			f(s.Name)
 		}

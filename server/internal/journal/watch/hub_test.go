@@ -14,7 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -28,41 +28,41 @@ type feed struct {
 
 func newFeed(t *testing.T, cfg Config) *feed {
 	f := &feed{T: t, Hub: New(cfg)}
-	f.batch(&locktable.Bootstrap{ClusterID: "c1"})
+	f.batch(&lockcmd.Bootstrap{ClusterID: "c1"})
 	return f
 }
 
 // batch applies an entry with the given events. The command may be nil.
-func (f *feed) batch(command locktable.Command, events ...locktable.Event) {
+func (f *feed) batch(command lockcmd.Command, events ...lockcmd.Event) {
 	f.index++
-	a := &journal.Entry{Effects: locktable.Effects{Index: f.index, Time: int64(f.index) * 10, Events: events}}
+	a := &journal.Entry{Effects: lockcmd.Effects{Index: f.index, Time: int64(f.index) * 10, Events: events}}
 	if command != nil {
-		a.Commands = []locktable.Command{command}
-		a.Effects.Results = []locktable.Result{{Outcome: locktable.Done}}
+		a.Commands = []lockcmd.Command{command}
+		a.Effects.Results = []lockcmd.Result{{Outcome: lockcmd.Done}}
 	}
 	f.Applied(a)
 }
 
-func (f *feed) events(events ...locktable.Event) { f.batch(nil, events...) }
+func (f *feed) events(events ...lockcmd.Event) { f.batch(nil, events...) }
 
-func outcomeOf(session locktable.SessionID, request uint64, names ...string) locktable.Event {
-	e := locktable.Event{
-		Kind: locktable.EventOutcome, Namespace: "default", Session: session, Request: request,
-		Outcome: locktable.Granted,
+func outcomeOf(session lockcmd.SessionID, request uint64, names ...string) lockcmd.Event {
+	e := lockcmd.Event{
+		Kind: lockcmd.EventOutcome, Namespace: "default", Session: session, Request: request,
+		Outcome: lockcmd.Granted,
 	}
 	for _, name := range names {
-		e.Claims = append(e.Claims, locktable.Claim{Name: name, Mode: locktable.X})
+		e.Claims = append(e.Claims, lockcmd.Claim{Name: name, Mode: lockcmd.X})
 	}
 	return e
 }
 
-func grantedAt(names ...string) locktable.Event {
+func grantedAt(names ...string) lockcmd.Event {
 	e := outcomeOf(1, 1, names...)
-	e.Kind = locktable.EventGranted
+	e.Kind = lockcmd.EventGranted
 	return e
 }
 
-func (f *feed) session(id locktable.SessionID, cursor string) *Subscription {
+func (f *feed) session(id lockcmd.SessionID, cursor string) *Subscription {
 	f.Helper()
 	s, err := f.Session(id, cursor)
 	if err != nil {
@@ -114,11 +114,11 @@ func TestSessionSubscriptionFiltersEvents(t *testing.T) {
 	s := f.session(7, "")
 	defer s.Close()
 	released := grantedAt("x")
-	released.Kind, released.Session, released.Ended = locktable.EventGrantEnded, 7, locktable.Released
+	released.Kind, released.Session, released.Ended = lockcmd.EventGrantEnded, 7, lockcmd.Released
 	expired := released
-	expired.Ended, expired.Request = locktable.LeaseExpired, 2
+	expired.Ended, expired.Request = lockcmd.LeaseExpired, 2
 	other := outcomeOf(8, 3, "x")
-	end := locktable.Event{Kind: locktable.EventSessionEnded, Namespace: "default", Session: 7, Request: 9}
+	end := lockcmd.Event{Kind: lockcmd.EventSessionEnded, Namespace: "default", Session: 7, Request: 9}
 	f.events(outcomeOf(7, 1, "x"), released, expired, other)
 	f.events(end)
 	items := drain(t, s)
@@ -170,9 +170,9 @@ func (f *feed) startCursor() string { return f.incarnation.cursor(position{}) }
 func TestDeadlockEventMatchesNamesInCycle(t *testing.T) {
 	f := newFeed(t, Config{})
 	s, other := f.prefix("b", ""), f.prefix("c", "")
-	f.events(locktable.Event{
-		Kind: locktable.EventDeadlock, Namespace: "default",
-		Cycle: []locktable.CycleStep{{Name: "a/1"}, {Name: "b/2"}},
+	f.events(lockcmd.Event{
+		Kind: lockcmd.EventDeadlock, Namespace: "default",
+		Cycle: []lockcmd.CycleStep{{Name: "a/1"}, {Name: "b/2"}},
 	})
 	if len(drain(t, s)) != 1 || len(drain(t, other)) != 0 {
 		t.Error("want one event for prefix b and none for prefix c")
@@ -346,7 +346,7 @@ func TestOnlyMatchingSubscriptionsAreWoken(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		for i := range woken {
-			s := f.session(locktable.SessionID(i+1), "")
+			s := f.session(lockcmd.SessionID(i+1), "")
 			wg.Go(func() {
 				defer s.Close()
 				for {
@@ -405,7 +405,7 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 3))
 			f := newFeed(t, Config{MaxEvents: 100 + rng.IntN(400)})
-			var log []locktable.Event
+			var log []lockcmd.Event
 			var mu sync.Mutex
 			compacted, complete := 0, 0
 			var wg sync.WaitGroup
@@ -435,10 +435,10 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 			}
 			synctest.Wait()
 			for range 600 {
-				var batch []locktable.Event
+				var batch []lockcmd.Event
 				for n := range rng.IntN(4) {
-					e := outcomeOf(locktable.SessionID(rng.IntN(5)), 1, fmt.Sprintf("a/%d/x", rng.IntN(5)))
-					e.At = locktable.Index{Entry: f.index + 1, Offset: uint32(n)}
+					e := outcomeOf(lockcmd.SessionID(rng.IntN(5)), 1, fmt.Sprintf("a/%d/x", rng.IntN(5)))
+					e.At = lockcmd.Index{Entry: f.index + 1, Offset: uint32(n)}
 					batch = append(batch, e)
 				}
 				log = append(log, batch...)
@@ -455,9 +455,9 @@ func TestConcurrentReadersSeeNoSilentGaps(t *testing.T) {
 	}
 }
 
-func readerMatches(reader int, e *locktable.Event) bool {
+func readerMatches(reader int, e *lockcmd.Event) bool {
 	if reader%2 == 0 {
-		return e.Session == locktable.SessionID(1+reader%4)
+		return e.Session == lockcmd.SessionID(1+reader%4)
 	}
 	return hasPathPrefix(e.Claims[0].Name, fmt.Sprintf("a/%d", reader%5))
 }
@@ -467,7 +467,7 @@ func readerMatches(reader int, e *locktable.Event) bool {
 func (f *feed) reader(ctx context.Context, kind, delayMillis, resumeEvery int) (lost bool, got []string, from uint64) {
 	subscribe := func(cursor string) (*Subscription, error) {
 		if kind%2 == 0 {
-			return f.Session(locktable.SessionID(1+kind%4), cursor)
+			return f.Session(lockcmd.SessionID(1+kind%4), cursor)
 		}
 		return f.Prefix("default", fmt.Sprintf("a/%d", kind%5), cursor)
 	}

@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"sort"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Item is an event with the metadata that clients receive.
 type Item struct {
-	Event       locktable.Event
-	Time        locktable.Millis // cluster time of the event's entry
+	Event       lockcmd.Event
+	Time        lockcmd.Millis // cluster time of the event's entry
 	Incarnation Incarnation
 	pos         position
 }
@@ -37,7 +37,7 @@ type ring struct {
 // slot locates an encoded event, and holds the fields needed to seek and filter without decoding.
 type slot struct {
 	pos     position
-	session locktable.SessionID
+	session lockcmd.SessionID
 	chunk   uint32
 	offset  uint32
 	size    uint32
@@ -51,7 +51,7 @@ const (
 func (r *ring) at(n uint64) *slot { return &r.slots[n&uint64(len(r.slots)-1)] }
 
 // appendItem encodes an event with its cluster time and epoch.
-func appendItem(b []byte, e *locktable.Event, time locktable.Millis, epoch uint32) []byte {
+func appendItem(b []byte, e *lockcmd.Event, time lockcmd.Millis, epoch uint32) []byte {
 	b = binary.AppendUvarint(b, uint64(time))
 	b = binary.AppendUvarint(b, uint64(epoch))
 	return appendEvent(b, e)
@@ -64,12 +64,12 @@ func (r *ring) item(n uint64) Item {
 	time, data := readUvarint(data)
 	epoch, data := readUvarint(data)
 	return Item{
-		Event: readEvent(data), Time: locktable.Millis(time), Incarnation: Incarnation{Epoch: uint32(epoch)}, pos: s.pos,
+		Event: readEvent(data), Time: lockcmd.Millis(time), Incarnation: Incarnation{Epoch: uint32(epoch)}, pos: s.pos,
 	}
 }
 
 // add appends an event encoded by appendItem. The ring must not be full.
-func (r *ring) add(event []byte, session locktable.SessionID, pos position) {
+func (r *ring) add(event []byte, session lockcmd.SessionID, pos position) {
 	if int(r.to-r.from) == len(r.slots) {
 		r.grow()
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // fill recursively sets every field of v to a distinct value.
@@ -38,16 +38,16 @@ func fill(v reflect.Value, next *uint64) {
 	}
 }
 
-// This test fails if a field is added to locktable.Event but not to the encoding.
+// This test fails if a field is added to lockcmd.Event but not to the encoding.
 func TestRingRoundTripsEveryEventField(t *testing.T) {
-	var full locktable.Event
+	var full lockcmd.Event
 	fill(reflect.ValueOf(&full).Elem(), new(uint64))
 	// Streams do not carry the fields for statistics and history.
 	full.SessionMetadata, full.Metadata, full.Waited, full.Held, full.QueueLength, full.Blocking = "", "", 0, 0, 0, nil
 	full.Before = nil
-	events := []locktable.Event{{}, full}
-	for i := range reflect.TypeFor[locktable.Event]().NumField() {
-		var one, allButOne locktable.Event
+	events := []lockcmd.Event{{}, full}
+	for i := range reflect.TypeFor[lockcmd.Event]().NumField() {
+		var one, allButOne lockcmd.Event
 		reflect.ValueOf(&one).Elem().Field(i).Set(reflect.ValueOf(full).Field(i))
 		allButOne = full
 		reflect.ValueOf(&allButOne).Elem().Field(i).SetZero()
@@ -77,7 +77,7 @@ func TestRingMemoryIsBounded(t *testing.T) {
 		for r.full() {
 			r.evict()
 		}
-		e := locktable.Event{Request: i, Detail: strings.Repeat("x", int(i%2000))}
+		e := lockcmd.Event{Request: i, Detail: strings.Repeat("x", int(i%2000))}
 		if i%3000 == 0 {
 			e.Detail = strings.Repeat("y", 2*chunkBytes)
 		}

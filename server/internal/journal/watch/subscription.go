@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -22,7 +22,7 @@ const (
 type Subscription struct {
 	hub       *Hub
 	ring      *ring
-	session   locktable.SessionID // 0 for a prefix subscription
+	session   lockcmd.SessionID // 0 for a prefix subscription
 	namespace string
 	prefix    string
 
@@ -52,7 +52,7 @@ func (b *readBuffer) full() bool { return b.bytes >= maxReadBytes }
 // cursor is empty. To avoid a gap, subscribe before reading the session's state.
 //
 // It returns ErrMalformedCursor, ErrCompacted or ErrClosed.
-func (h *Hub) Session(id locktable.SessionID, cursor string) (*Subscription, error) {
+func (h *Hub) Session(id lockcmd.SessionID, cursor string) (*Subscription, error) {
 	return h.subscribe(&Subscription{ring: &h.sessionEvents, session: id}, cursor)
 }
 

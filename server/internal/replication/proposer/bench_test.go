@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
@@ -37,7 +37,7 @@ func (l *instantLog) run() {
 		l.batches.Add(1)
 		l.observer.Applied(&journal.Entry{
 			Proposal: e.Proposal, Commands: e.Commands,
-			Effects: locktable.Effects{Index: index, Results: make([]locktable.Result, len(e.Commands))},
+			Effects: lockcmd.Effects{Index: index, Results: make([]lockcmd.Result, len(e.Commands))},
 		})
 		close(f.applied)
 	}
@@ -72,7 +72,7 @@ func BenchmarkSubmit(b *testing.B) {
 				commands := releases(i+1, 0, c.batch)
 				wg.Go(func() {
 					for remaining.Add(-int64(c.batch)) >= 0 {
-						batch := proposer.Batch{Session: locktable.SessionID(i + 1), Commands: commands}
+						batch := proposer.Batch{Session: lockcmd.SessionID(i + 1), Commands: commands}
 						if _, err := p.Submit(b.Context(), batch); err != nil {
 							b.Error(err)
 							return

@@ -3,7 +3,7 @@ package proposer
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -25,12 +25,12 @@ type clock struct {
 }
 
 // reset starts a term at cluster time t, which stays frozen for the grace period.
-func (c *clock) reset(now time.Duration, t locktable.Millis, grace time.Duration) {
+func (c *clock) reset(now time.Duration, t lockcmd.Millis, grace time.Duration) {
 	*c = clock{last: time.Duration(t) * time.Millisecond, lastReading: now, graceLeft: grace}
 }
 
 // stamp advances the clock to the monotonic reading now and returns the new cluster time.
-func (c *clock) stamp(now time.Duration) locktable.Millis {
+func (c *clock) stamp(now time.Duration) lockcmd.Millis {
 	step := min(max(now-c.lastReading, 0), maxStampStep)
 	frozen := min(step, c.graceLeft)
 	c.graceLeft -= frozen
@@ -40,11 +40,11 @@ func (c *clock) stamp(now time.Duration) locktable.Millis {
 }
 
 // rewind moves the clock back to t and discards the time elapsed since the last stamp.
-func (c *clock) rewind(now time.Duration, t locktable.Millis) {
+func (c *clock) rewind(now time.Duration, t lockcmd.Millis) {
 	if t < c.millis() {
 		c.last = time.Duration(t) * time.Millisecond
 	}
 	c.lastReading = now
 }
 
-func (c *clock) millis() locktable.Millis { return c.last.Milliseconds() }
+func (c *clock) millis() lockcmd.Millis { return c.last.Milliseconds() }

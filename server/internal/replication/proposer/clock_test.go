@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
@@ -26,7 +26,7 @@ func withDeadlines(t *testing.T, cfg proposer.Config, f func(*fixture)) {
 }
 
 // wantAdvance checks that cluster time is between lo and hi ahead of before.
-func (r *fixture) wantAdvance(before locktable.Millis, lo, hi time.Duration) {
+func (r *fixture) wantAdvance(before lockcmd.Millis, lo, hi time.Duration) {
 	r.Helper()
 	if advance := time.Duration(r.now()-before) * time.Millisecond; advance < lo || advance > hi {
 		r.Errorf("cluster time advanced by %v, want %v to %v", advance, lo, hi)
@@ -223,7 +223,7 @@ func TestLeasesNeverExpireEarly(t *testing.T) {
 			r.log.Lead()
 			type lease struct {
 				sent     time.Time
-				deadline locktable.Millis
+				deadline lockcmd.Millis
 				length   time.Duration
 			}
 			var open []lease

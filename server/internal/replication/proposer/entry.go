@@ -3,7 +3,7 @@ package proposer
 import (
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // entry is a Raft entry that is being filled or is in flight.
@@ -58,7 +58,7 @@ func (e *entry) add(c *call) (n, size int) {
 
 // fittingPrefix returns the length and size of the longest prefix of commands that fits. The first
 // command is exempt from the byte limit, so an oversized command cannot block the queue.
-func (e *entry) fittingPrefix(commands []locktable.Command) (n, size int) {
+func (e *entry) fittingPrefix(commands []lockcmd.Command) (n, size int) {
 	for n < len(commands) && len(e.Commands)+n < e.maxCommands {
 		next := commands[n].Size()
 		if n > 0 && e.bytes+size+next > e.maxBytes {

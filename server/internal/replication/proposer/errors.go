@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Every error from Submit matches one of these under errors.Is. All except ErrOutcomeUnknown
@@ -43,10 +43,10 @@ func (e *NotLeaderError) Is(target error) bool { return target == ErrNotLeader }
 
 // RateLimitedError reports that a queue is full.
 type RateLimitedError struct {
-	Session    locktable.SessionID // 0 if the node-wide limit was reached
-	Commands   int                 // number of commands in the queue
-	Bytes      int                 // their estimated size
-	RetryAfter time.Duration       // suggested backoff
+	Session    lockcmd.SessionID // 0 if the node-wide limit was reached
+	Commands   int               // number of commands in the queue
+	Bytes      int               // their estimated size
+	RetryAfter time.Duration     // suggested backoff
 }
 
 func (e *RateLimitedError) Error() string {

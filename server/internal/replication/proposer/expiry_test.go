@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
 )
@@ -18,12 +19,12 @@ import (
 // expiryObserver wraps a proposer and reports sessions and grants that end.
 type expiryObserver struct {
 	*proposer.Proposer
-	onEnd func(locktable.Event)
+	onEnd func(lockcmd.Event)
 }
 
 func (e expiryObserver) Applied(a *journal.Entry) {
 	for _, event := range a.Effects.Events {
-		if event.Kind == locktable.EventSessionEnded || event.Kind == locktable.EventGrantEnded {
+		if event.Kind == lockcmd.EventSessionEnded || event.Kind == lockcmd.EventGrantEnded {
 			e.onEnd(event)
 		}
 	}
@@ -32,13 +33,13 @@ func (e expiryObserver) Applied(a *journal.Entry) {
 
 // client tracks a session's local deadline as an SDK does (HF-2.9).
 type client struct {
-	session       locktable.SessionID
+	session       lockcmd.SessionID
 	localDeadline time.Time
-	deadline      locktable.Millis
+	deadline      lockcmd.Millis
 }
 
 // extend updates the local deadline from a response with cluster time t.
-func (c *client) extend(sent time.Time, t, deadline locktable.Millis) {
+func (c *client) extend(sent time.Time, t, deadline lockcmd.Millis) {
 	c.deadline = max(c.deadline, deadline)
 	left := time.Duration(c.deadline-t) * time.Millisecond
 	if until := sent.Add(left * 99 / 100); until.After(c.localDeadline) {
@@ -54,11 +55,11 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 2))
 			clock := faultyClock{rate: 1 + (rng.Float64()*2-1)*0.0099, start: time.Now()}
-			clients := map[locktable.SessionID]*client{}
+			clients := map[lockcmd.SessionID]*client{}
 			p := proposer.New(proposer.Config{NodeID: "n1", Now: clock.now})
-			expired := make(chan locktable.SessionID, 1000)
-			log := logtest.New(locktable.New(), expiryObserver{p, func(e locktable.Event) {
-				if e.Kind == locktable.EventSessionEnded {
+			expired := make(chan lockcmd.SessionID, 1000)
+			log := logtest.New(locktable.New(), expiryObserver{p, func(e lockcmd.Event) {
+				if e.Kind == lockcmd.EventSessionEnded {
 					expired <- e.Session
 				}
 			}}, latency)
@@ -85,11 +86,11 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 					}
 				}
 			}
-			send := func(command locktable.Command) (a proposer.Response, sent time.Time, err error) {
+			send := func(command lockcmd.Command) (a proposer.Response, sent time.Time, err error) {
 				sent = clock.realTime()
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 				defer cancel()
-				a, err = p.Submit(ctx, proposer.Batch{Commands: []locktable.Command{command}})
+				a, err = p.Submit(ctx, proposer.Batch{Commands: []lockcmd.Command{command}})
 				return a, sent, err
 			}
 			for range 150 {
@@ -111,7 +112,7 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 					clock.paused.Add(rng.Int64N(int64(5 * time.Second)))
 				case 3, 4, 5:
 					ttl := 1000 + rng.Int64N(4000)
-					if a, sent, err := send(&locktable.OpenSession{Namespace: "default", TTL: ttl}); err == nil {
+					if a, sent, err := send(&lockcmd.OpenSession{Namespace: "default", TTL: ttl}); err == nil {
 						c := &client{session: a.Results[0].Session}
 						c.extend(sent, a.Time, a.Results[0].SessionDeadline)
 						clients[c.session] = c
@@ -122,8 +123,8 @@ func TestSessionsNeverExpireEarly(t *testing.T) {
 						if rng.IntN(2) == 0 {
 							continue
 						}
-						a, sent, err := send(&locktable.RenewSession{Session: id})
-						if err == nil && a.Results[0].Outcome == locktable.Done {
+						a, sent, err := send(&lockcmd.RenewSession{Session: id})
+						if err == nil && a.Results[0].Outcome == lockcmd.Done {
 							c.extend(sent, a.Time, a.Results[0].SessionDeadline)
 						}
 					}
@@ -149,13 +150,13 @@ func TestSessionExpiresOnTimeAndTicksStop(t *testing.T) {
 		p := proposer.New(proposer.Config{NodeID: "n1"})
 		at := make(chan time.Time, 10)
 		table := locktable.New()
-		log := logtest.New(table, expiryObserver{p, func(locktable.Event) { at <- time.Now() }}, latency)
+		log := logtest.New(table, expiryObserver{p, func(lockcmd.Event) { at <- time.Now() }}, latency)
 		p.Start(log)
 		log.Lead()
 		synctest.Wait()
 		start := time.Now()
-		_, err := p.Submit(t.Context(), proposer.Batch{Commands: []locktable.Command{
-			&locktable.OpenSession{Namespace: "default", TTL: 5000},
+		_, err := p.Submit(t.Context(), proposer.Batch{Commands: []lockcmd.Command{
+			&lockcmd.OpenSession{Namespace: "default", TTL: 5000},
 		}})
 		if err != nil {
 			t.Fatal(err)

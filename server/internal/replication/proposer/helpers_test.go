@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
 )
@@ -21,41 +21,41 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fakeTable records commands and stamps, and returns Done for every command.
 type fakeTable struct {
-	t           locktable.Millis
+	t           lockcmd.Millis
 	hasDeadline bool
 	backlog     int // number of batches needed to drain the backlog
 	maxCommands int // if not 0, further commands of a batch are throttled; -1 throttles all
-	commands    []locktable.Command
-	stamps      []locktable.Millis // cluster time after each batch
+	commands    []lockcmd.Command
+	stamps      []lockcmd.Millis // cluster time after each batch
 }
 
-func (l *fakeTable) Time() locktable.Millis { return l.t }
+func (l *fakeTable) Time() lockcmd.Millis { return l.t }
 
-func (l *fakeTable) NextDeadline() (locktable.Millis, bool) { return l.t + 1000, l.hasDeadline }
+func (l *fakeTable) NextDeadline() (lockcmd.Millis, bool) { return l.t + 1000, l.hasDeadline }
 
 func (l *fakeTable) SemanticsVersion() uint32 { return 3 }
 
 // MustWait treats names that start with "taken" as held.
-func (l *fakeTable) MustWait(c *locktable.Acquire) bool {
+func (l *fakeTable) MustWait(c *lockcmd.Acquire) bool {
 	return strings.HasPrefix(c.Claims[0].Name, "taken")
 }
 
-func (l *fakeTable) Apply(b locktable.Batch) locktable.Effects {
+func (l *fakeTable) Apply(b lockcmd.Batch) lockcmd.Effects {
 	l.t = max(l.t, b.Stamp)
 	l.stamps = append(l.stamps, l.t)
 	l.commands = append(l.commands, b.Commands...)
-	e := locktable.Effects{Index: b.Index, Time: l.t}
+	e := lockcmd.Effects{Index: b.Index, Time: l.t}
 	if l.backlog > 0 {
 		l.backlog--
 		e.Backlog = l.backlog > 0
 	}
 	for i, c := range b.Commands {
-		r := locktable.Result{At: locktable.Index{Entry: b.Index, Offset: uint32(i)}, Outcome: locktable.Done}
-		if release, ok := c.(*locktable.Release); ok {
+		r := lockcmd.Result{At: lockcmd.Index{Entry: b.Index, Offset: uint32(i)}, Outcome: lockcmd.Done}
+		if release, ok := c.(*lockcmd.Release); ok {
 			r.Grant.ID = release.Grant
 		}
 		if l.maxCommands != 0 && i >= l.maxCommands {
-			r = locktable.Result{At: r.At, Outcome: locktable.Rejected, Rejection: locktable.Throttled}
+			r = lockcmd.Result{At: r.At, Outcome: lockcmd.Rejected, Rejection: lockcmd.Throttled}
 		}
 		e.Results = append(e.Results, r)
 	}
@@ -99,14 +99,14 @@ func asLeader(t *testing.T, cfg proposer.Config, f func(*fixture)) {
 }
 
 // release returns a command whose result echoes n as the grant ID.
-func release(session, n int) locktable.Command {
-	return &locktable.Release{
-		Caller: locktable.Caller{Session: locktable.SessionID(session)}, Grant: locktable.GrantID(n),
+func release(session, n int) lockcmd.Command {
+	return &lockcmd.Release{
+		Caller: lockcmd.Caller{Session: lockcmd.SessionID(session)}, Grant: lockcmd.GrantID(n),
 	}
 }
 
-func releases(session, from, n int) []locktable.Command {
-	var commands []locktable.Command
+func releases(session, from, n int) []lockcmd.Command {
+	var commands []lockcmd.Command
 	for i := range n {
 		commands = append(commands, release(session, from+i))
 	}
@@ -114,10 +114,10 @@ func releases(session, from, n int) []locktable.Command {
 }
 
 // acquire returns an exclusive acquire with the given wait limit.
-func acquire(session int, name string, wait locktable.Millis) locktable.Command {
-	return &locktable.Acquire{
-		Caller: locktable.Caller{Session: locktable.SessionID(session)}, WaitLimit: wait,
-		Claims: []locktable.Claim{{Name: name, Mode: locktable.X}},
+func acquire(session int, name string, wait lockcmd.Millis) lockcmd.Command {
+	return &lockcmd.Acquire{
+		Caller: lockcmd.Caller{Session: lockcmd.SessionID(session)}, WaitLimit: wait,
+		Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}},
 	}
 }
 
@@ -129,10 +129,10 @@ type outcome struct {
 }
 
 // submit calls Submit in a goroutine and waits until it returns or blocks.
-func (r *fixture) submit(ctx context.Context, session int, commands ...locktable.Command) <-chan outcome {
+func (r *fixture) submit(ctx context.Context, session int, commands ...lockcmd.Command) <-chan outcome {
 	done := make(chan outcome, 1)
 	go func() {
-		a, err := r.Submit(ctx, proposer.Batch{Session: locktable.SessionID(session), Commands: commands})
+		a, err := r.Submit(ctx, proposer.Batch{Session: lockcmd.SessionID(session), Commands: commands})
 		done <- outcome{a, err, time.Now()}
 	}()
 	synctest.Wait()
@@ -165,19 +165,19 @@ func (r *fixture) sizes() []int {
 }
 
 // commands returns the applied commands in order.
-func (r *fixture) commands() (commands []locktable.Command) {
+func (r *fixture) commands() (commands []lockcmd.Command) {
 	r.log.View(func(proposer.Table) { commands = slices.Clone(r.table.commands) })
 	return commands
 }
 
 // stamps returns the cluster time after each batch.
-func (r *fixture) stamps() (stamps []locktable.Millis) {
+func (r *fixture) stamps() (stamps []lockcmd.Millis) {
 	r.log.View(func(proposer.Table) { stamps = slices.Clone(r.table.stamps) })
 	return stamps
 }
 
 // now returns the current cluster time.
-func (r *fixture) now() (t locktable.Millis) {
+func (r *fixture) now() (t lockcmd.Millis) {
 	r.log.View(func(proposer.Table) { t = r.table.t })
 	return t
 }

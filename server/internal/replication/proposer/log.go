@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Log is the proposer's interface to the Raft node.
@@ -22,8 +22,8 @@ type Log interface {
 type Entry struct {
 	Proposal uint64 // ID that matches the entry to its Applied notification
 	Version  uint32 // semantics version
-	Stamp    locktable.Millis
-	Commands []locktable.Command
+	Stamp    lockcmd.Millis
+	Commands []lockcmd.Command
 }
 
 // Future is the pending result of a proposal. Err blocks, and returns nil if the entry was applied.
@@ -45,9 +45,9 @@ type Observer interface {
 
 // Table is the proposer's read-only view of the lock table.
 type Table interface {
-	Time() locktable.Millis
-	NextDeadline() (locktable.Millis, bool)
+	Time() lockcmd.Millis
+	NextDeadline() (lockcmd.Millis, bool)
 	SemanticsVersion() uint32
 	// MustWait reports whether the acquire would certainly be queued if it were applied now.
-	MustWait(*locktable.Acquire) bool
+	MustWait(*lockcmd.Acquire) bool
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxInFlight is the pipeline depth. It also bounds how far a stall can advance cluster time.
@@ -92,7 +92,7 @@ func (p *Proposer) openTerm() {
 
 // tableState holds the table's values that the proposer depends on.
 type tableState struct {
-	time        locktable.Millis
+	time        lockcmd.Millis
 	hasDeadline bool
 	version     uint32
 }
@@ -147,8 +147,8 @@ func (p *Proposer) resolveUndecided() {
 	blocked := make([]bool, len(undecided))
 	p.log.View(func(table Table) {
 		for i, c := range undecided {
-			blocked[i] = !slices.ContainsFunc(c.Commands, func(command locktable.Command) bool {
-				return !table.MustWait(command.(*locktable.Acquire))
+			blocked[i] = !slices.ContainsFunc(c.Commands, func(command lockcmd.Command) bool {
+				return !table.MustWait(command.(*lockcmd.Acquire))
 			})
 		}
 	})
@@ -199,7 +199,7 @@ func (p *Proposer) nextEntry(now time.Time) (*entry, time.Duration) {
 	p.lastProposalID++
 	e := &entry{proposedAt: now, maxBytes: p.cfg.MaxEntryBytes, maxCommands: p.cfg.MaxEntryCommands}
 	e.Proposal, e.Version = p.lastProposalID, p.version
-	e.Commands = make([]locktable.Command, 0, min(p.queue.commands, e.maxCommands))
+	e.Commands = make([]lockcmd.Command, 0, min(p.queue.commands, e.maxCommands))
 	e.addOpening(p.opening)
 	p.queue.fill(e)
 	p.tokens.charge(now, e.Commands)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Applied delivers an entry's results to its callers. It runs on the apply goroutine for every
@@ -21,7 +21,7 @@ func (p *Proposer) Applied(a *journal.Entry) {
 	p.forceEntry = p.forceEntry || p.backlog
 	e := p.findInFlight(a.Proposal)
 	for i, c := range a.Commands {
-		if set, ok := c.(*locktable.SetSemantics); ok && a.Effects.Results[i].Outcome == locktable.Done && set.Version > p.version {
+		if set, ok := c.(*lockcmd.SetSemantics); ok && a.Effects.Results[i].Outcome == lockcmd.Done && set.Version > p.version {
 			p.version = set.Version
 			p.needsOpening = p.needsOpening || e == nil || e.opening == nil
 		}
@@ -106,7 +106,7 @@ func (p *Proposer) Following() {
 }
 
 // addResults copies c's results from an applied entry and reports whether c is now complete.
-func (c *call) addResults(part entryPart, effects locktable.Effects) bool {
+func (c *call) addResults(part entryPart, effects lockcmd.Effects) bool {
 	c.inFlight--
 	results := effects.Results[part.offset : part.offset+part.n]
 	c.response.Results = append(c.response.Results, results...)
@@ -127,7 +127,7 @@ const maxThrottleDelay = time.Second
 func (p *Proposer) requeueThrottled(part entryPart) bool {
 	c := part.call
 	results, done := c.response.Results, len(c.Commands)
-	for done > len(c.Commands)-part.n && results[done-1].Rejection == locktable.Throttled {
+	for done > len(c.Commands)-part.n && results[done-1].Rejection == lockcmd.Throttled {
 		done--
 	}
 	if done == len(c.Commands) || c.state == callDone || !p.isLeader || p.closed {

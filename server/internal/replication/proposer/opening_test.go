@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
 func slowOpening() proposer.Config {
-	return proposer.Config{OpenTerm: func(uint32) []locktable.Command {
+	return proposer.Config{OpenTerm: func(uint32) []lockcmd.Command {
 		time.Sleep(latency)
-		return []locktable.Command{&locktable.BeginTerm{}}
+		return []lockcmd.Command{&lockcmd.BeginTerm{}}
 	}}
 }
 
@@ -61,7 +61,7 @@ func TestRejectedOpeningIsProposedAgain(t *testing.T) {
 // HF-6.5
 func TestActivationIsFollowedByAnOpening(t *testing.T) {
 	asLeader(t, slowOpening(), func(r *fixture) {
-		r.wantOK(<-r.submit(r.Context(), 0, &locktable.SetSemantics{Version: 4}))
+		r.wantOK(<-r.submit(r.Context(), 0, &lockcmd.SetSemantics{Version: 4}))
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 7)))
 		r.wantKinds("begin_term", "set_semantics", "begin_term", "release")
 	})

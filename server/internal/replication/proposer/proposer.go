@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Batch is a list of commands from one caller. They are applied in order, and in a single entry
@@ -20,10 +20,10 @@ import (
 type Batch struct {
 	// Session selects the queue. A session's batches are proposed in submission order, and sessions
 	// are served round-robin. If it is 0, the batch gets a queue of its own.
-	Session locktable.SessionID
+	Session lockcmd.SessionID
 	// Commands may be empty, which makes the batch a read barrier: it completes when an entry
 	// proposed after its submission is applied. Linearizable reads use that entry's index.
-	Commands []locktable.Command
+	Commands []lockcmd.Command
 	// OnApplied, if set, is called at most once, on the apply goroutine, before other observers see
 	// the entry. It must not block. It may be called after Submit has returned an error.
 	OnApplied func(Response)
@@ -31,16 +31,16 @@ type Batch struct {
 
 // Response holds the results of a batch. Callers must not modify the data that it references.
 type Response struct {
-	Results []locktable.Result // one per command
-	Index   uint64             // Raft index of the batch's last entry
-	Time    locktable.Millis   // cluster time of that entry
-	spans   []span             // one per entry; nil unless the batch was split
+	Results []lockcmd.Result // one per command
+	Index   uint64           // Raft index of the batch's last entry
+	Time    lockcmd.Millis   // cluster time of that entry
+	spans   []span           // one per entry; nil unless the batch was split
 
 	ProposedAt time.Time // when the last entry was passed to Raft
 }
 
 // TimeOf returns the cluster time at which command i was applied.
-func (a Response) TimeOf(i int) locktable.Millis {
+func (a Response) TimeOf(i int) lockcmd.Millis {
 	for _, p := range a.spans {
 		if i < p.end {
 			return p.time
@@ -52,7 +52,7 @@ func (a Response) TimeOf(i int) locktable.Millis {
 // span records the cluster time of the results from the previous span's end up to end (exclusive).
 type span struct {
 	end  int
-	time locktable.Millis
+	time lockcmd.Millis
 }
 
 // Config configures a Proposer. Zero values select the defaults. Sizes are estimates from
@@ -76,7 +76,7 @@ type Config struct {
 	// OpenTerm is called before the first entry of a term, and after an entry of the term has activated a semantics
 	// version. It may block. Its commands lead every entry until one is applied, so they must be idempotent, and
 	// they raise those entries to the version that they need (HF-6.5).
-	OpenTerm func(version uint32) []locktable.Command
+	OpenTerm func(version uint32) []lockcmd.Command
 
 	Now func() time.Duration // monotonic clock (default: time since New)
 }
@@ -93,7 +93,7 @@ func (c Config) withDefaults() Config {
 	c.BlockedAcquireLinger = cmp.Or(c.BlockedAcquireLinger, 5*time.Millisecond)
 	c.StallTimeout = cmp.Or(c.StallTimeout, 2*time.Second)
 	if c.OpenTerm == nil {
-		c.OpenTerm = func(uint32) []locktable.Command { return nil }
+		c.OpenTerm = func(uint32) []lockcmd.Command { return nil }
 	}
 	if c.Now == nil {
 		start := time.Now()
@@ -127,13 +127,13 @@ type Proposer struct {
 	stallTimer     *time.Timer   // runs checkStall
 
 	clock          clock
-	appliedTime    locktable.Millis // cluster time of the last applied entry
-	version        uint32           // active semantics version
-	needsOpening   bool             // nothing may be proposed before OpenTerm has been called
-	opening        *Batch           // its result, until that is applied; nil if it had no commands
-	backlog        bool             // the table deferred work to the next entry (HF-2.3a)
-	forceEntry     bool             // propose an entry now, even an empty one
-	idle           bool             // ticks are suspended; see checkIdle
+	appliedTime    lockcmd.Millis // cluster time of the last applied entry
+	version        uint32         // active semantics version
+	needsOpening   bool           // nothing may be proposed before OpenTerm has been called
+	opening        *Batch         // its result, until that is applied; nil if it had no commands
+	backlog        bool           // the table deferred work to the next entry (HF-2.3a)
+	forceEntry     bool           // propose an entry now, even an empty one
+	idle           bool           // ticks are suspended; see checkIdle
 	lastProposedAt time.Time
 	commitLatency  time.Duration // of the last entry
 	tokens         tokenPacer

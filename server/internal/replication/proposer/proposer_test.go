@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
@@ -111,7 +111,7 @@ func TestCancelWhileQueuedHasNoEffect(t *testing.T) {
 		ctx, cancel := context.WithTimeout(r.Context(), 100*time.Millisecond)
 		defer cancel()
 		queued := r.submit(ctx, 1, release(1, 3))
-		renewal := r.submit(ctx, 2, &locktable.RenewSession{Session: 2})
+		renewal := r.submit(ctx, 2, &lockcmd.RenewSession{Session: 2})
 		o := <-queued
 		r.wantErr(o, proposer.ErrNoQuorum)
 		r.wantErr(o, context.DeadlineExceeded)
@@ -120,7 +120,7 @@ func TestCancelWhileQueuedHasNoEffect(t *testing.T) {
 		r.wantOK(<-proposed)
 		time.Sleep(time.Second)
 		for _, c := range r.commands() {
-			if c, ok := c.(*locktable.Release); !ok || c.Grant == 3 {
+			if c, ok := c.(*lockcmd.Release); !ok || c.Grant == 3 {
 				t.Errorf("%+v was applied", c)
 			}
 		}
@@ -186,11 +186,11 @@ func TestQuorumLossFailsCallsAfterStallTimeout(t *testing.T) {
 		r.log.Release() // the quorum is back
 		time.Sleep(time.Second)
 		r.wantOK(<-r.submit(r.Context(), 2, release(2, 2)))
-		var ids []locktable.GrantID
+		var ids []lockcmd.GrantID
 		for _, c := range r.commands() {
-			ids = append(ids, c.(*locktable.Release).Grant)
+			ids = append(ids, c.(*lockcmd.Release).Grant)
 		}
-		if !slices.Equal(ids, []locktable.GrantID{1, 2, 2}) {
+		if !slices.Equal(ids, []lockcmd.GrantID{1, 2, 2}) {
 			t.Errorf("applied %v, want [1 2 2]", ids)
 		}
 	})
@@ -328,7 +328,7 @@ func TestEntryFromOtherProposerIsIgnored(t *testing.T) {
 	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.log.Hold()
 		pending := r.submit(r.Context(), 1, release(1, 1))
-		r.Applied(&journal.Entry{Proposal: 1, Effects: locktable.Effects{Results: make([]locktable.Result, 1)}})
+		r.Applied(&journal.Entry{Proposal: 1, Effects: lockcmd.Effects{Results: make([]lockcmd.Result, 1)}})
 		select {
 		case o := <-pending:
 			t.Errorf("call was completed by another proposer's entry: %+v", o)
@@ -361,7 +361,7 @@ func TestLostEntryFreesPipelineSlot(t *testing.T) {
 func TestEntriesCarryActiveSemanticsVersion(t *testing.T) {
 	asLeader(t, proposer.Config{}, func(r *fixture) {
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 1)))
-		r.wantOK(<-r.submit(r.Context(), 0, &locktable.SetSemantics{Version: 4}))
+		r.wantOK(<-r.submit(r.Context(), 0, &lockcmd.SetSemantics{Version: 4}))
 		r.wantOK(<-r.submit(r.Context(), 1, release(1, 2)))
 		var versions []uint32
 		for _, e := range r.log.Proposed() {
@@ -380,7 +380,7 @@ func TestThrottledCommandsAreProposedAgain(t *testing.T) {
 		o := <-r.submit(r.Context(), 1, releases(1, 0, 5)...)
 		r.wantOK(o)
 		for i, result := range o.response.Results {
-			if result.Outcome != locktable.Done || int(result.Grant.ID) != i || o.response.TimeOf(i) != r.stamps()[i/2] {
+			if result.Outcome != lockcmd.Done || int(result.Grant.ID) != i || o.response.TimeOf(i) != r.stamps()[i/2] {
 				t.Errorf("result %d = %+v at time %d", i, result, o.response.TimeOf(i))
 			}
 		}
@@ -396,7 +396,7 @@ func TestThrottledCommandsAreReturnedAfterOneSecond(t *testing.T) {
 		start := time.Now()
 		o := <-r.submit(r.Context(), 1, release(1, 7))
 		r.wantOK(o)
-		if took := o.at.Sub(start); took != time.Second+latency || o.response.Results[0].Rejection != locktable.Throttled {
+		if took := o.at.Sub(start); took != time.Second+latency || o.response.Results[0].Rejection != lockcmd.Throttled {
 			t.Errorf("got %+v after %v, want Throttled after %v", o.response.Results, took, time.Second+latency)
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // quantum is the credit, in bytes, that a session receives per round.
@@ -71,26 +71,26 @@ func newCall(b Batch) *call {
 
 // classify returns a command's flush policy, and whether operators or the leader use the command to
 // end an overload.
-func classify(command locktable.Command) (policy flushPolicy, shedsLoad bool) {
+func classify(command lockcmd.Command) (policy flushPolicy, shedsLoad bool) {
 	switch c := command.(type) {
-	case *locktable.RenewSession:
+	case *lockcmd.RenewSession:
 		return linger, false
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		if c.WaitLimit >= minLingerWaitLimit {
 			return lingerIfBlocked, false
 		}
 		return immediate, false
-	case *locktable.RecordAction, *locktable.RevokeSession, *locktable.RevokeGrant, *locktable.SetLimits, *locktable.SetMemoryFull,
-		*locktable.SetCapacity, *locktable.SetPolicy, *locktable.RevokeToken:
+	case *lockcmd.RecordAction, *lockcmd.RevokeSession, *lockcmd.RevokeGrant, *lockcmd.SetLimits, *lockcmd.SetMemoryFull,
+		*lockcmd.SetCapacity, *lockcmd.SetPolicy, *lockcmd.RevokeToken:
 		return immediate, true
-	case *locktable.EnableSharding, *locktable.AttachDirectory, *locktable.SetPlacement, *locktable.Reconcile,
-		*locktable.UpdateDirectory, *locktable.SyncTokens, *locktable.ImportTombstones:
+	case *lockcmd.EnableSharding, *lockcmd.AttachDirectory, *lockcmd.SetPlacement, *lockcmd.Reconcile,
+		*lockcmd.UpdateDirectory, *lockcmd.SyncTokens, *lockcmd.ImportTombstones:
 		return immediate, true // a move is a remedy for an overloaded cluster
-	case *locktable.RequestRelease, *locktable.ClearTombstone, *locktable.Freeze, *locktable.Thaw:
+	case *lockcmd.RequestRelease, *lockcmd.ClearTombstone, *lockcmd.Freeze, *lockcmd.Thaw:
 		return immediate, false
-	case *locktable.OpenSession, *locktable.CloseSession, *locktable.Release, *locktable.Convert, *locktable.CreateToken,
-		*locktable.Renew, *locktable.Cancel, *locktable.Bootstrap, *locktable.SetSemantics, *locktable.Recover,
-		*locktable.BeginTerm, *locktable.EndGrace:
+	case *lockcmd.OpenSession, *lockcmd.CloseSession, *lockcmd.Release, *lockcmd.Convert, *lockcmd.CreateToken,
+		*lockcmd.Renew, *lockcmd.Cancel, *lockcmd.Bootstrap, *lockcmd.SetSemantics, *lockcmd.Recover,
+		*lockcmd.BeginTerm, *lockcmd.EndGrace:
 		return immediate, false
 	}
 	panic(fmt.Sprintf("proposer: unclassified command %T", command))
@@ -111,7 +111,7 @@ func (c *call) complete(err error) {
 // queueKey identifies a session's queue. It includes the sender, because only Apply checks who owns
 // a session, and another principal must not be able to fill its queue (HF-15.2).
 type queueKey struct {
-	session   locktable.SessionID
+	session   lockcmd.SessionID
 	principal string
 }
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-15.2: knowing a session's ID is not enough to crowd out its renewals.
@@ -12,7 +12,7 @@ func TestOtherPrincipalCannotFillSessionQueue(t *testing.T) {
 	p := New(Config{MaxSessionCommands: 1})
 	p.isLeader = true
 	renewal := func(principal string) *call {
-		return newCall(Batch{Session: 1, Commands: []locktable.Command{&locktable.RenewSession{Principal: principal, Session: 1}}})
+		return newCall(Batch{Session: 1, Commands: []lockcmd.Command{&lockcmd.RenewSession{Principal: principal, Session: 1}}})
 	}
 	p.queue.push(renewal("token:intruder"), time.Time{})
 	if p.admit(renewal("token:intruder")) == nil {

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
@@ -23,9 +23,9 @@ func TestSessionOrderIsPreserved(t *testing.T) {
 		for _, d := range done {
 			r.wantOK(<-d)
 		}
-		last := map[locktable.SessionID]locktable.GrantID{1: -1, 2: -1}
+		last := map[lockcmd.SessionID]lockcmd.GrantID{1: -1, 2: -1}
 		for _, c := range r.commands() {
-			c := c.(*locktable.Release)
+			c := c.(*lockcmd.Release)
 			if c.Grant <= last[c.Session] {
 				t.Fatalf("session %d: command %d was applied after %d", c.Session, c.Grant, last[c.Session])
 			}
@@ -75,7 +75,7 @@ func TestEntriesRespectMaxEntryBytes(t *testing.T) {
 		r.log.Hold()
 		var done []<-chan outcome
 		for i := range 40 {
-			done = append(done, r.submit(r.Context(), i+1, &locktable.OpenSession{Metadata: string(make([]byte, 1000))}))
+			done = append(done, r.submit(r.Context(), i+1, &lockcmd.OpenSession{Metadata: string(make([]byte, 1000))}))
 		}
 		r.log.Release()
 		for _, d := range done {
@@ -127,9 +127,9 @@ func TestBusySessionDoesNotStarveOthers(t *testing.T) {
 func TestRenewalsLinger(t *testing.T) {
 	asLeader(t, proposer.Config{}, func(r *fixture) {
 		start := time.Now()
-		one := r.submit(r.Context(), 1, &locktable.RenewSession{Session: 1})
+		one := r.submit(r.Context(), 1, &lockcmd.RenewSession{Session: 1})
 		time.Sleep(20 * time.Millisecond)
-		two := r.submit(r.Context(), 2, &locktable.RenewSession{Session: 2})
+		two := r.submit(r.Context(), 2, &lockcmd.RenewSession{Session: 2})
 		a, b := <-one, <-two
 		r.wantOK(a)
 		r.wantOK(b)
@@ -141,7 +141,7 @@ func TestRenewalsLinger(t *testing.T) {
 		}
 
 		start = time.Now()
-		one = r.submit(r.Context(), 1, &locktable.RenewSession{Session: 1})
+		one = r.submit(r.Context(), 1, &lockcmd.RenewSession{Session: 1})
 		time.Sleep(5 * time.Millisecond)
 		other := <-r.submit(r.Context(), 3, release(3, 1))
 		a = <-one
@@ -158,16 +158,16 @@ func TestRenewalsLinger(t *testing.T) {
 func TestBlockedAcquireLingers(t *testing.T) {
 	for _, test := range []struct {
 		name     string
-		commands []locktable.Command
+		commands []lockcmd.Command
 		after    time.Duration // expected delay without other traffic
 	}{
-		{"blocked", []locktable.Command{acquire(1, "taken", 100)}, 5 * time.Millisecond},
-		{"all blocked", []locktable.Command{acquire(1, "taken", 100), acquire(1, "taken/too", 200)}, 5 * time.Millisecond},
-		{"partly blocked", []locktable.Command{acquire(1, "taken", 100), acquire(1, "free", 100)}, 0},
-		{"not blocked", []locktable.Command{acquire(1, "free", 100)}, 0},
-		{"short wait limit", []locktable.Command{acquire(1, "taken", 99)}, 0},
-		{"zero wait limit", []locktable.Command{acquire(1, "taken", 0)}, 0},
-		{"batched with a release", []locktable.Command{acquire(1, "taken", 100), release(1, 1)}, 0},
+		{"blocked", []lockcmd.Command{acquire(1, "taken", 100)}, 5 * time.Millisecond},
+		{"all blocked", []lockcmd.Command{acquire(1, "taken", 100), acquire(1, "taken/too", 200)}, 5 * time.Millisecond},
+		{"partly blocked", []lockcmd.Command{acquire(1, "taken", 100), acquire(1, "free", 100)}, 0},
+		{"not blocked", []lockcmd.Command{acquire(1, "free", 100)}, 0},
+		{"short wait limit", []lockcmd.Command{acquire(1, "taken", 99)}, 0},
+		{"zero wait limit", []lockcmd.Command{acquire(1, "taken", 0)}, 0},
+		{"batched with a release", []lockcmd.Command{acquire(1, "taken", 100), release(1, 1)}, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			asLeader(t, proposer.Config{}, func(r *fixture) {

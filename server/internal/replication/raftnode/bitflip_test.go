@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -89,7 +89,7 @@ func writeAndSnapshot(path string) error {
 			}
 		}
 		for i := range uint64(entriesAfter) {
-			e := logcodec.Entry{Proposal: i, Version: locktable.MaxSemanticsVersion, Stamp: 1 << 30, Commands: openSessionCommands(1<<20 + i)}
+			e := logcodec.Entry{Proposal: i, Version: lockcmd.MaxSemanticsVersion, Stamp: 1 << 30, Commands: openSessionCommands(1<<20 + i)}
 			if err := n.Propose(e).Err(); err != nil {
 				return err
 			}

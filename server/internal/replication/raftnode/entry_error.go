@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
@@ -54,32 +55,32 @@ func shellPath(path string) string {
 
 // ApplyEntry applies a log entry to a table. Running nodes, recoveries and restores all use it. After a
 // panic, it returns an *EntryError, and the table is inconsistent.
-func ApplyEntry(table *locktable.Table, index uint64, e logcodec.Entry, skipBlockers bool) (effects locktable.Effects, err error) {
+func ApplyEntry(table *locktable.Table, index uint64, e logcodec.Entry, skipBlockers bool) (effects lockcmd.Effects, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = newEntryError(table, index, e.Commands, p)
 		}
 	}()
 	table.DetectV0(e.Commands)
-	effects = table.Apply(locktable.Batch{Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: skipBlockers})
+	effects = table.Apply(lockcmd.Batch{Index: index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands, SkipBlockers: skipBlockers})
 	panicForOwner(failpoint.PanicInTable, e.Commands)
 	return effects, nil
 }
 
 // panicForOwner lets tests commit an entry that cannot be applied. It does nothing in a release build.
-func panicForOwner(owner string, commands []locktable.Command) {
+func panicForOwner(owner string, commands []lockcmd.Command) {
 	if !failpoint.Enabled {
 		return
 	}
 	for _, c := range commands {
-		if acquire, ok := c.(*locktable.Acquire); ok && acquire.Owner == owner {
+		if acquire, ok := c.(*lockcmd.Acquire); ok && acquire.Owner == owner {
 			panic(owner)
 		}
 	}
 }
 
 // newEntryError must be called while the goroutine is panicking, to capture the stack.
-func newEntryError(table *locktable.Table, index uint64, commands []locktable.Command, p any) (e *EntryError) {
+func newEntryError(table *locktable.Table, index uint64, commands []lockcmd.Command, p any) (e *EntryError) {
 	e = &EntryError{Index: index, Panic: p, Stack: debug.Stack(), Commands: "its commands are unknown"}
 	defer func() { _ = recover() }() // reading an inconsistent table can panic too
 	var all CommandSummary
@@ -111,7 +112,7 @@ type CommandSummary struct {
 }
 
 // Add counts a command. The table supplies the namespace of its session.
-func (s *CommandSummary) Add(table *locktable.Table, c locktable.Command) {
+func (s *CommandSummary) Add(table *locktable.Table, c lockcmd.Command) {
 	group := describeCommand(table, c)
 	if s.counts[group] == 0 {
 		if len(s.groups) == maxSummaryGroups {
@@ -145,7 +146,7 @@ func (s *CommandSummary) String() string {
 	return strings.Join(s.Lines(), ", ")
 }
 
-func describeCommand(table *locktable.Table, c locktable.Command) string {
+func describeCommand(table *locktable.Table, c lockcmd.Command) string {
 	text := c.Kind()
 	if principal, _ := c.Sender(); principal != "" {
 		text += fmt.Sprintf(" by %q", principal)
@@ -157,15 +158,15 @@ func describeCommand(table *locktable.Table, c locktable.Command) string {
 }
 
 // namespaceOf returns "" if the command has no namespace, or names only a session that the table lacks.
-func namespaceOf(table *locktable.Table, c locktable.Command) string {
+func namespaceOf(table *locktable.Table, c lockcmd.Command) string {
 	subject := c.Subject()
 	if _, namespace, known := table.SessionOwner(subject.Session); known {
 		return namespace
 	}
-	if open, ok := c.(*locktable.OpenSession); ok {
+	if open, ok := c.(*lockcmd.OpenSession); ok {
 		return open.Namespace
 	}
-	if acquire, ok := c.(*locktable.Acquire); ok {
+	if acquire, ok := c.(*lockcmd.Acquire); ok {
 		return acquire.Namespace
 	}
 	return subject.Namespace

@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
 // panickingCommand panics when the lock table is about to execute it.
 type panickingCommand struct {
-	*locktable.Convert
+	*lockcmd.Convert
 	table *locktable.Table
 }
 
@@ -26,10 +27,10 @@ func (c panickingCommand) MinVersion() uint32 {
 // HF-23.8
 func TestEntryErrorNamesTheSenders(t *testing.T) {
 	table := locktable.New()
-	table.Apply(locktable.Batch{Index: 1, Commands: []locktable.Command{&locktable.OpenSession{Namespace: "tenant", TTL: 1000}}})
-	renewal := &locktable.RenewSession{Principal: "token:a", Session: table.NthSessionID(1)}
-	_, err := ApplyEntry(table, 2, logcodec.Entry{Commands: []locktable.Command{
-		renewal, renewal, panickingCommand{&locktable.Convert{Caller: locktable.Caller{Principal: "b\n", Session: renewal.Session}, Name: "secret"}, table},
+	table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.OpenSession{Namespace: "tenant", TTL: 1000}}})
+	renewal := &lockcmd.RenewSession{Principal: "token:a", Session: table.NthSessionID(1)}
+	_, err := ApplyEntry(table, 2, logcodec.Entry{Commands: []lockcmd.Command{
+		renewal, renewal, panickingCommand{&lockcmd.Convert{Caller: lockcmd.Caller{Principal: "b\n", Session: renewal.Session}, Name: "secret"}, table},
 	}}, true)
 	const want = `log entry 2 cannot be applied: bug; failed command: convert by "b\n" in namespace "tenant"; ` +
 		`commands in the entry: 2 renew_session by "token:a" in namespace "tenant", 1 convert by "b\n" in namespace "tenant"`
@@ -41,7 +42,7 @@ func TestEntryErrorNamesTheSenders(t *testing.T) {
 func TestCommandSummaryIsBounded(t *testing.T) {
 	var summary CommandSummary
 	for i := range maxSummaryGroups + 5 {
-		summary.Add(locktable.New(), &locktable.OpenSession{Namespace: fmt.Sprint(i)})
+		summary.Add(locktable.New(), &lockcmd.OpenSession{Namespace: fmt.Sprint(i)})
 	}
 	if lines := summary.Lines(); len(lines) != maxSummaryGroups+1 || lines[maxSummaryGroups] != "5 more" {
 		t.Errorf("got %q, want %d groups and 5 more", lines, maxSummaryGroups)

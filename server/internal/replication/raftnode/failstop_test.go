@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -199,7 +199,7 @@ func TestUndecodableCommittedEntryStopsNode(t *testing.T) {
 	}{
 		"corrupt":         {[]byte{frameVersion, 1, 2, 3, 4, 5}, true},
 		"newer format":    {[]byte{frameVersion + 1, 1, 2, 3, 4, 5}, false},
-		"newer semantics": {mustEncode(t, logcodec.Entry{Version: locktable.MaxSemanticsVersion + 1}), false},
+		"newer semantics": {mustEncode(t, logcodec.Entry{Version: lockcmd.MaxSemanticsVersion + 1}), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newTestNode(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
@@ -105,7 +106,7 @@ func (f *fsm) process(l *raft.Log) (err error) {
 }
 
 // apply runs the entry under the table lock.
-func (f *fsm) apply(index uint64, e logcodec.Entry, skipBlockers bool) (locktable.Effects, error) {
+func (f *fsm) apply(index uint64, e logcodec.Entry, skipBlockers bool) (lockcmd.Effects, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	effects, err := ApplyEntry(f.table, index, e, skipBlockers)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
@@ -44,13 +45,13 @@ type replica struct {
 	index    uint64
 }
 
-func (r *replica) apply(b *testing.B, frame []byte) []locktable.Result {
+func (r *replica) apply(b *testing.B, frame []byte) []lockcmd.Result {
 	e, err := r.commands.Decode(frame)
 	if err != nil {
 		b.Fatal(err)
 	}
 	r.index++
-	effects := r.table.Apply(locktable.Batch{Index: r.index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands})
+	effects := r.table.Apply(lockcmd.Batch{Index: r.index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands})
 	if r.index%checkpointInterval == 0 {
 		r.table.Hash()
 	}
@@ -64,8 +65,8 @@ type workload struct {
 	replica
 	log      [][]byte
 	requests [clientSessions + 1]uint64
-	workers  [clientSessions * clientWorkers]locktable.GrantID // each worker's grant, or 0
-	next     int                                               // selects the next worker
+	workers  [clientSessions * clientWorkers]lockcmd.GrantID // each worker's grant, or 0
+	next     int                                             // selects the next worker
 	step     int
 	owners   uint64
 }
@@ -77,21 +78,21 @@ const (
 
 func newWorkload(b *testing.B, held int) *workload {
 	l := &workload{b: b, replica: replica{table: locktable.New()}}
-	commands := []locktable.Command{&locktable.Bootstrap{ClusterID: "bench", TokenFloor: uint64(locktable.FirstToken(0) - 1)}}
+	commands := []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "bench", TokenFloor: uint64(lockcmd.FirstToken(0) - 1)}}
 	for range clientSessions + held/100 {
-		commands = append(commands, &locktable.OpenSession{Namespace: "default", TTL: 86_400_000})
+		commands = append(commands, &lockcmd.OpenSession{Namespace: "default", TTL: 86_400_000})
 	}
 	l.apply(commands)
 	for at := 0; at < held; {
 		commands = nil
 		for ; at < held && len(commands) < 2000; at++ {
-			commands = append(commands, &locktable.Acquire{
-				Caller: locktable.Caller{
-					Session: locktable.SessionID(clientSessions + 1 + at%(held/100)),
+			commands = append(commands, &lockcmd.Acquire{
+				Caller: lockcmd.Caller{
+					Session: lockcmd.SessionID(clientSessions + 1 + at%(held/100)),
 					Request: uint64(at) + 1, Acked: uint64(at),
 				},
 				Owner:  strconv.Itoa(at),
-				Claims: []locktable.Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: locktable.X}},
+				Claims: []lockcmd.Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: lockcmd.X}},
 			})
 		}
 		l.apply(commands)
@@ -105,8 +106,8 @@ func newWorkload(b *testing.B, held int) *workload {
 	return l
 }
 
-func (l *workload) apply(commands []locktable.Command) []locktable.Result {
-	frame, err := logcodec.Encode(logcodec.Entry{Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(l.index), Commands: commands})
+func (l *workload) apply(commands []lockcmd.Command) []lockcmd.Result {
+	frame, err := logcodec.Encode(logcodec.Entry{Version: lockcmd.MaxSemanticsVersion, Stamp: lockcmd.Millis(l.index), Commands: commands})
 	if err != nil {
 		l.b.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func (l *workload) apply(commands []locktable.Command) []locktable.Result {
 // appendEntry adds an entry in which each of the next workers acquires or releases. Runs of eight
 // commands share a session.
 func (l *workload) appendEntry(commands int) {
-	entry := make([]locktable.Command, 0, commands)
+	entry := make([]lockcmd.Command, 0, commands)
 	workers := make([]int, 0, commands)
 	for range commands {
 		const run = 8
@@ -126,25 +127,25 @@ func (l *workload) appendEntry(commands int) {
 		l.next += l.step
 		l.requests[client+1]++
 		id := l.requests[client+1]
-		caller := locktable.Caller{
-			Session: locktable.SessionID(client + 1), Request: id, Acked: id - min(id, clientWorkers),
+		caller := lockcmd.Caller{
+			Session: lockcmd.SessionID(client + 1), Request: id, Acked: id - min(id, clientWorkers),
 		}
 		if held := l.workers[worker]; held != 0 {
-			entry = append(entry, &locktable.Release{Caller: caller, Grant: held})
+			entry = append(entry, &lockcmd.Release{Caller: caller, Grant: held})
 		} else {
 			l.owners++
-			entry = append(entry, &locktable.Acquire{
+			entry = append(entry, &lockcmd.Acquire{
 				Caller: caller, Owner: strconv.FormatUint(l.owners, 36), WaitLimit: 5000,
-				Claims: []locktable.Claim{{Name: fmt.Sprintf("bench-2q7ahs4k/%d-%d", client, worker%clientWorkers), Mode: locktable.X}},
+				Claims: []lockcmd.Claim{{Name: fmt.Sprintf("bench-2q7ahs4k/%d-%d", client, worker%clientWorkers), Mode: lockcmd.X}},
 			})
 		}
 		workers = append(workers, worker)
 	}
 	for i, r := range l.apply(entry) {
 		switch r.Outcome {
-		case locktable.Granted:
+		case lockcmd.Granted:
 			l.workers[workers[i]] = r.Grant.ID
-		case locktable.Done:
+		case lockcmd.Done:
 			l.workers[workers[i]] = 0
 		default:
 			l.b.Fatalf("command %d: unexpected result %+v", i, r)

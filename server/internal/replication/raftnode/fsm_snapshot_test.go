@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A superseded snapshot must not be written out as a truncated file with a valid trailer.
@@ -14,7 +15,7 @@ func TestWritingSupersededSnapshotFails(t *testing.T) {
 	table := locktable.New()
 	first := &fsmSnapshot{table: table.Snapshot(), lock: new(sync.RWMutex), pause: new(maxDuration)}
 	table.Snapshot()
-	if err := first.write(io.Discard); !errors.Is(err, locktable.ErrSnapshotClosed) {
+	if err := first.write(io.Discard); !errors.Is(err, lockcmd.ErrSnapshotClosed) {
 		t.Errorf("write returned %v, want ErrSnapshotClosed", err)
 	}
 }

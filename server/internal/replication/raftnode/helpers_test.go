@@ -14,7 +14,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
@@ -242,18 +242,18 @@ func (m *testNode) waitLeading() {
 	eventually(m.t, "the node becomes leader", func() bool { return m.recorder.isLeading() })
 }
 
-func openSessionCommands(n uint64) []locktable.Command {
-	return []locktable.Command{&locktable.OpenSession{
+func openSessionCommands(n uint64) []lockcmd.Command {
+	return []lockcmd.Command{&lockcmd.OpenSession{
 		Namespace: "default", TTL: 30_000, Nonce: fmt.Sprintf("nonce-%d", n)}}
 }
 
 // propose commits an entry that opens a session.
 func (m *testNode) propose(proposal uint64) error {
-	return m.Propose(logcodec.Entry{Proposal: proposal, Version: locktable.MaxSemanticsVersion, Stamp: int64(proposal), Commands: openSessionCommands(proposal)}).Err()
+	return m.Propose(logcodec.Entry{Proposal: proposal, Version: lockcmd.MaxSemanticsVersion, Stamp: int64(proposal), Commands: openSessionCommands(proposal)}).Err()
 }
 
 // divergentBatch is applied directly to one replica's table to make it diverge.
-var divergentBatch = locktable.Batch{Index: 1, Version: 1, Commands: openSessionCommands(1 << 40)}
+var divergentBatch = lockcmd.Batch{Index: 1, Version: 1, Commands: openSessionCommands(1 << 40)}
 
 // startCluster starts three voters, of which the first is the leader.
 func startCluster(t *testing.T, cfg func(*Config)) []*testNode {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
@@ -40,7 +41,7 @@ func startWithData(t *testing.T, key encryption.KeySource, trailing uint64) *tes
 }
 
 func (m *testNode) commitEmpty(context.Context) error {
-	return m.Propose(logcodec.Entry{Version: locktable.MaxSemanticsVersion, Stamp: 2}).Err()
+	return m.Propose(logcodec.Entry{Version: lockcmd.MaxSemanticsVersion, Stamp: 2}).Err()
 }
 
 // restartWithSessions crashes and restarts the node, and checks how many sessions it recovers.

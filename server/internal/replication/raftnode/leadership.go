@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/transport"
 )
@@ -93,9 +94,9 @@ func (n *Node) ensureBootstrapped() bool {
 	if bootstrapped {
 		return true
 	}
-	floor, _ := locktable.BootstrapFloor(time.Now().UnixMicro())
-	first := &locktable.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey(), TokenFloor: floor}
-	entry := logcodec.Entry{Commands: []locktable.Command{first}}
+	floor, _ := lockcmd.BootstrapFloor(time.Now().UnixMicro())
+	first := &lockcmd.Bootstrap{ClusterID: n.ClusterID(), SessionKey: newSessionKey(), TokenFloor: floor}
+	entry := logcodec.Entry{Commands: []lockcmd.Command{first}}
 	if n.firstCommands != nil {
 		entry.Commands = n.firstCommands(first)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
@@ -18,24 +19,24 @@ var leaderLoad = flag.Duration("leader-load", 10*time.Minute, "how long TestLead
 // pairsPerEntry is the number of acquire/release pairs per entry, typical of a busy proposer.
 const pairsPerEntry = 256
 
-func fullEntry(n uint64, session locktable.SessionID) logcodec.Entry {
-	e := logcodec.Entry{Proposal: n, Version: locktable.MaxSemanticsVersion, Stamp: locktable.Millis(n)}
+func fullEntry(n uint64, session lockcmd.SessionID) logcodec.Entry {
+	e := logcodec.Entry{Proposal: n, Version: lockcmd.MaxSemanticsVersion, Stamp: lockcmd.Millis(n)}
 	request := n * pairsPerEntry * 2
 	for i := range uint64(pairsPerEntry) {
-		caller := locktable.Caller{Session: session, Request: request + i*2, Acked: request - 1}
-		e.Commands = append(e.Commands, &locktable.Acquire{
+		caller := lockcmd.Caller{Session: session, Request: request + i*2, Acked: request - 1}
+		e.Commands = append(e.Commands, &lockcmd.Acquire{
 			Caller: caller, Owner: fmt.Sprint(i),
-			Claims: []locktable.Claim{{Name: fmt.Sprintf("orders/%d", i), Mode: locktable.X}},
+			Claims: []lockcmd.Claim{{Name: fmt.Sprintf("orders/%d", i), Mode: lockcmd.X}},
 		})
 		caller.Request++
-		e.Commands = append(e.Commands, &locktable.Release{Caller: caller, Grant: expectedGrant(n, i)})
+		e.Commands = append(e.Commands, &lockcmd.Release{Caller: caller, Grant: expectedGrant(n, i)})
 	}
 	return e
 }
 
 // expectedGrant predicts the grant ID of an acquire in fullEntry. IDs are sequential.
-func expectedGrant(entry, i uint64) locktable.GrantID {
-	return locktable.GrantID((entry-1)*pairsPerEntry + i + 1)
+func expectedGrant(entry, i uint64) lockcmd.GrantID {
+	return lockcmd.GrantID((entry-1)*pairsPerEntry + i + 1)
 }
 
 // Heartbeats queue behind writes, so load could cause an election. Run this test on an idle
@@ -59,8 +60,8 @@ func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 	leader := waitForLeader(t, members)
 	term := leader.Term()
 	const first = 1 << 40
-	err := leader.Propose(logcodec.Entry{Proposal: first, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{
-		&locktable.OpenSession{Namespace: "default", TTL: 86_400_000, Nonce: "load"}}}).Err()
+	err := leader.Propose(logcodec.Entry{Proposal: first, Version: lockcmd.MaxSemanticsVersion, Commands: []lockcmd.Command{
+		&lockcmd.OpenSession{Namespace: "default", TTL: 86_400_000, Nonce: "load"}}}).Err()
 	if err != nil {
 		return false
 	}

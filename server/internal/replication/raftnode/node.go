@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
@@ -45,7 +46,7 @@ type Config struct {
 	Bootstrap bool
 	// FirstCommands returns the commands of a cluster's first entry. It may block, and may be called before Open
 	// returns. By default, the entry has only the given command, with this node's clock as the token floor.
-	FirstCommands func(*locktable.Bootstrap) []locktable.Command
+	FirstCommands func(*lockcmd.Bootstrap) []lockcmd.Command
 	// OnV0, if set, is called before Raft starts if the directory has data of commit 9e9b5447 (HF-10.20).
 	OnV0 func()
 	// ClusterID and NodeID, if set, must match the directory.
@@ -103,7 +104,7 @@ type Node struct {
 	leaderChanged  notifier
 	reloadMu       sync.Mutex // serializes changes to Raft's configuration
 	observer       Observer
-	firstCommands  func(*locktable.Bootstrap) []locktable.Command
+	firstCommands  func(*lockcmd.Bootstrap) []lockcmd.Command
 	trigger        snapshotTrigger
 	proposals      chan *Future
 	leadershipCh   chan bool

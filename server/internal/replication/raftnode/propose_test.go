@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
@@ -171,7 +172,7 @@ func TestUnencodableCommandIsNotDone(t *testing.T) {
 	m := newTestNode(t)
 	m.mustStart(true)
 	m.waitLeading()
-	err := m.Propose(logcodec.Entry{Commands: []locktable.Command{nil}}).Err()
+	err := m.Propose(logcodec.Entry{Commands: []lockcmd.Command{nil}}).Err()
 	if !errors.Is(err, ErrNotDone) {
 		t.Errorf("unexpected error value: %v", err)
 	}
@@ -183,14 +184,14 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 	if err := members[0].propose(1); err != nil {
 		t.Fatal(err)
 	}
-	var session locktable.SessionID
+	var session lockcmd.SessionID
 	members[0].View(func(table *locktable.Table) { session = table.NthSessionID(1) })
-	acquire := func(owner string) locktable.Command {
-		return &locktable.Acquire{Caller: locktable.Caller{Session: session}, Owner: owner,
-			Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}, WaitLimit: 10_000}
+	acquire := func(owner string) lockcmd.Command {
+		return &lockcmd.Acquire{Caller: lockcmd.Caller{Session: session}, Owner: owner,
+			Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}, WaitLimit: 10_000}
 	}
 	const proposal = 2
-	entry := logcodec.Entry{Proposal: proposal, Version: locktable.MaxSemanticsVersion, Commands: []locktable.Command{acquire("holder"), acquire("waiter")}}
+	entry := logcodec.Entry{Proposal: proposal, Version: lockcmd.MaxSemanticsVersion, Commands: []lockcmd.Command{acquire("holder"), acquire("waiter")}}
 	if err := members[0].Propose(entry).Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -200,7 +201,7 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 			applied, found = members[i].recorder.find(proposal)
 			return found
 		})
-		if r := applied.Effects.Results[1]; r.Outcome != locktable.Queued || len(r.Blockers) != blockers {
+		if r := applied.Effects.Results[1]; r.Outcome != lockcmd.Queued || len(r.Blockers) != blockers {
 			t.Errorf("member %d: got %+v, want a waiter with %d blockers", i, r, blockers)
 		}
 		if applied.ProposedLocally != (i == 0) {

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
@@ -27,9 +27,9 @@ func writeTestLog(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	frame, err := logcodec.Encode(logcodec.Entry{Proposal: 9, Version: 1, Stamp: 1234, Commands: []locktable.Command{
-		&locktable.OpenSession{Namespace: "default", TTL: 30_000},
-		&locktable.Release{Caller: locktable.Caller{Session: 1, Request: 2}, Grant: 17},
+	frame, err := logcodec.Encode(logcodec.Entry{Proposal: 9, Version: 1, Stamp: 1234, Commands: []lockcmd.Command{
+		&lockcmd.OpenSession{Namespace: "default", TTL: 30_000},
+		&lockcmd.Release{Caller: lockcmd.Caller{Session: 1, Request: 2}, Grant: 17},
 	}})
 	if err != nil {
 		t.Fatal(err)

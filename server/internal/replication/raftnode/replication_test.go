@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -51,7 +51,7 @@ func TestParallelAppendCommitsAfterLeaderWrite(t *testing.T) {
 		f.OnStoreLogs = func([]*raft.Log) error { writing <- struct{}{}; <-gate; return nil }
 	})
 	before := members[0].lastIndex(t)
-	future := members[0].Propose(logcodec.Entry{Proposal: 2, Version: locktable.MaxSemanticsVersion, Stamp: 2, Commands: openSessionCommands(2)})
+	future := members[0].Propose(logcodec.Entry{Proposal: 2, Version: lockcmd.MaxSemanticsVersion, Stamp: 2, Commands: openSessionCommands(2)})
 	<-writing
 	for _, m := range members[1:] {
 		eventually(t, "a follower has the entry", func() bool { return m.lastIndex(t) == before+1 })
@@ -93,7 +93,7 @@ func TestParallelAppendStoresEachEntryOnce(t *testing.T) {
 	startIndex := members[0].lastIndex(t)
 	counts := [3]int64{0, stored[1].Load(), stored[2].Load()}
 	for i := uint64(2); i < entries+2; i += 2 { // two entries in flight, like the proposer
-		one := members[0].Propose(logcodec.Entry{Proposal: i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(i)})
+		one := members[0].Propose(logcodec.Entry{Proposal: i, Version: lockcmd.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(i)})
 		two := members[0].propose(i + 1)
 		if err := errors.Join(one.Err(), two); err != nil {
 			t.Fatal(err)

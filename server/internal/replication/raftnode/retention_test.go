@@ -3,7 +3,7 @@ package raftnode
 import (
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/transport"
 )
@@ -17,7 +17,7 @@ func TestCompactionRetainsLogForSnapshotInTransit(t *testing.T) {
 	write := func(entries, sessions int) {
 		t.Helper()
 		for range entries {
-			e := logcodec.Entry{Proposal: next + 1, Version: locktable.MaxSemanticsVersion, Stamp: 1}
+			e := logcodec.Entry{Proposal: next + 1, Version: lockcmd.MaxSemanticsVersion, Stamp: 1}
 			for range sessions {
 				next++
 				e.Commands = append(e.Commands, openSessionCommands(next)...)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
@@ -273,7 +273,7 @@ func TestInstallDropsUncommittedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := last + 1; i <= 2*maxAppendEntries; i++ { // as if only this follower had received them
-		entry := logcodec.Entry{Proposal: uncommitted + i, Version: locktable.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(uncommitted + i)}
+		entry := logcodec.Entry{Proposal: uncommitted + i, Version: lockcmd.MaxSemanticsVersion, Stamp: int64(i), Commands: openSessionCommands(uncommitted + i)}
 		l := &raft.Log{Index: i, Term: old.Term(), Data: mustEncode(t, entry)}
 		l.Extensions = logstore.AddChecksum(l)
 		if err := store.StoreLog(l); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
@@ -70,22 +71,22 @@ func fileSize(b *testing.B, path string) int64 {
 func (m *testNode) fill(from, to int) {
 	m.t.Helper()
 	const each = restartLocks / restartSessions
-	var commands []locktable.Command
+	var commands []lockcmd.Command
 	flush := func() {
-		if err := m.Propose(logcodec.Entry{Version: locktable.MaxSemanticsVersion, Commands: commands}).Err(); err != nil {
+		if err := m.Propose(logcodec.Entry{Version: lockcmd.MaxSemanticsVersion, Commands: commands}).Err(); err != nil {
 			m.t.Fatal(err)
 		}
 		commands = nil
 	}
 	for i := from; i < to; i += each {
-		var session locktable.SessionID
+		var session lockcmd.SessionID
 		m.View(func(t *locktable.Table) { session = t.NthSessionID(uint64(i/each + 1)) })
-		commands = append(commands, &locktable.OpenSession{
+		commands = append(commands, &lockcmd.OpenSession{
 			Namespace: "default", TTL: 3_600_000, Nonce: fmt.Sprint("nonce-", session)})
 		for k := range uint64(each) {
-			commands = append(commands, &locktable.Acquire{
-				Caller: locktable.Caller{Session: session, Request: k + 1, Acked: k},
-				Claims: []locktable.Claim{{Name: fmt.Sprintf("orders/%d/%d", 1_000_000_000+i/each, k), Mode: locktable.X}},
+			commands = append(commands, &lockcmd.Acquire{
+				Caller: lockcmd.Caller{Session: session, Request: k + 1, Acked: k},
+				Claims: []lockcmd.Claim{{Name: fmt.Sprintf("orders/%d/%d", 1_000_000_000+i/each, k), Mode: lockcmd.X}},
 			})
 		}
 		if len(commands) >= restartBatch || i+each >= to {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore"
@@ -140,7 +141,7 @@ const (
 
 // WriteState makes a new, empty directory the only voter of an incarnation. It gets a snapshot of table,
 // followed by a log entry with the command first.
-func WriteState(dir *datadir.Dir, in datadir.Incarnation, table *locktable.Table, first locktable.Command) error {
+func WriteState(dir *datadir.Dir, in datadir.Incarnation, table *locktable.Table, first lockcmd.Command) error {
 	log := slog.New(slog.DiscardHandler)
 	failStop := datadir.NewFailStop(dir, log, nil) // never armed
 	snapshots, err := snapshot.OpenStore(dir.Path(), dir.Cipher(), failStop, newHCLog(log), log)
@@ -161,7 +162,7 @@ func WriteState(dir *datadir.Dir, in datadir.Incarnation, table *locktable.Table
 	if err := image.Persist(sink); err != nil {
 		return err
 	}
-	data, err := logcodec.Encode(logcodec.Entry{Version: table.SemanticsVersion(), Stamp: table.Time(), Commands: []locktable.Command{first}})
+	data, err := logcodec.Encode(logcodec.Entry{Version: table.SemanticsVersion(), Stamp: table.Time(), Commands: []lockcmd.Command{first}})
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
@@ -30,7 +31,7 @@ func (n *Node) reportV0(logs raft.LogStore, report func()) error {
 	return nil
 }
 
-func firstLoggedCommands(logs raft.LogStore) ([]locktable.Command, error) {
+func firstLoggedCommands(logs raft.LogStore) ([]lockcmd.Command, error) {
 	first, err := logs.FirstIndex()
 	if err != nil || first == 0 {
 		return nil, err
@@ -52,7 +53,7 @@ func MigrationEntry(table *locktable.Table) (_ logcodec.Entry, ok bool) {
 	if migration == nil {
 		return logcodec.Entry{}, false
 	}
-	return logcodec.Entry{Version: migration.Version, Stamp: table.Time(), Commands: []locktable.Command{migration}}, true
+	return logcodec.Entry{Version: migration.Version, Stamp: table.Time(), Commands: []lockcmd.Command{migration}}, true
 }
 
 // ensureMigrated proposes the end of version 0 if it is active. A duplicate has no effect.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -78,7 +79,7 @@ func describeDiscarded(table *locktable.Table, records []raftnode.LogRecord) *Di
 
 // outlastsRecovery reports whether an operator would have to repeat a discarded command. It lists the
 // exceptions, so that a new command counts until someone decides otherwise.
-func outlastsRecovery(command locktable.Command) bool {
+func outlastsRecovery(command lockcmd.Command) bool {
 	switch command.Kind() {
 	case "open_session", "renew_session", "close_session", "acquire", "release", "convert", "renew", "cancel",
 		"request_release", "revoke_grant", "revoke_session": // a recovery ends all sessions
@@ -97,17 +98,17 @@ type trustBound struct {
 	table *locktable.Table
 	// opened stands for all sessions that the commands open, whose IDs are unknown. It has their longest TTL.
 	opened  locktable.SessionView
-	longest locktable.Millis
+	longest lockcmd.Millis
 }
 
-func (b *trustBound) add(c locktable.Command) {
-	if open, ok := c.(*locktable.OpenSession); ok {
+func (b *trustBound) add(c lockcmd.Command) {
+	if open, ok := c.(*lockcmd.OpenSession); ok {
 		b.opened.TTL = max(b.opened.TTL, open.TTL)
 	}
-	if convert, ok := c.(*locktable.Convert); ok {
+	if convert, ok := c.(*lockcmd.Convert); ok {
 		b.addRequest(convert.Session, convert.WaitLimit)
 	}
-	acquire, ok := c.(*locktable.Acquire)
+	acquire, ok := c.(*lockcmd.Acquire)
 	switch {
 	case !ok:
 	case acquire.Session != 0:
@@ -118,7 +119,7 @@ func (b *trustBound) add(c locktable.Command) {
 	}
 }
 
-func (b *trustBound) addRequest(id locktable.SessionID, wait locktable.Millis) {
+func (b *trustBound) addRequest(id lockcmd.SessionID, wait lockcmd.Millis) {
 	session, ok := b.table.Session(id)
 	if !ok {
 		session = b.opened

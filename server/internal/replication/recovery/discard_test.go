@@ -8,29 +8,30 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
 // discard describes an entry that follows newSource, in which session 1 has a TTL of a minute.
-func discard(commands ...locktable.Command) *Discarded {
+func discard(commands ...lockcmd.Command) *Discarded {
 	return describeDiscarded(newSource(1).Table, []raftnode.LogRecord{{Index: 8, Entry: &logcodec.Entry{Commands: commands}}})
 }
 
 // HF-23.8
 func TestGraceCoversDiscardedGrants(t *testing.T) {
-	known, unknown := locktable.Caller{Session: 1}, locktable.Caller{Session: 2}
+	known, unknown := lockcmd.Caller{Session: 1}, lockcmd.Caller{Session: 2}
 	for name, c := range map[string]struct {
-		commands []locktable.Command
+		commands []lockcmd.Command
 		want     time.Duration // 0 if the operator must choose
 	}{
-		"no grant":           {[]locktable.Command{&locktable.Release{Caller: known}, &locktable.OpenSession{TTL: 3_600_000}}, DefaultGrace},
-		"existing session":   {[]locktable.Command{&locktable.Acquire{Caller: known, WaitLimit: 5000}}, 2 * time.Minute},
-		"conversion":         {[]locktable.Command{&locktable.Convert{Caller: known}}, 2 * time.Minute},
-		"discarded session":  {[]locktable.Command{&locktable.OpenSession{TTL: 120_000}, &locktable.Acquire{Caller: unknown}}, 3 * time.Minute},
-		"implicit session":   {[]locktable.Command{&locktable.Acquire{TTL: 180_000, WaitLimit: 5000}}, 4 * time.Minute},
-		"holder that waits":  {[]locktable.Command{&locktable.Acquire{TTL: 60_000}, &locktable.Convert{Caller: unknown, WaitLimit: 60_000}}, 3 * time.Minute},
-		"TTL of a whole day": {[]locktable.Command{&locktable.Acquire{TTL: 86_400_000}}, 0},
+		"no grant":           {[]lockcmd.Command{&lockcmd.Release{Caller: known}, &lockcmd.OpenSession{TTL: 3_600_000}}, DefaultGrace},
+		"existing session":   {[]lockcmd.Command{&lockcmd.Acquire{Caller: known, WaitLimit: 5000}}, 2 * time.Minute},
+		"conversion":         {[]lockcmd.Command{&lockcmd.Convert{Caller: known}}, 2 * time.Minute},
+		"discarded session":  {[]lockcmd.Command{&lockcmd.OpenSession{TTL: 120_000}, &lockcmd.Acquire{Caller: unknown}}, 3 * time.Minute},
+		"implicit session":   {[]lockcmd.Command{&lockcmd.Acquire{TTL: 180_000, WaitLimit: 5000}}, 4 * time.Minute},
+		"holder that waits":  {[]lockcmd.Command{&lockcmd.Acquire{TTL: 60_000}, &lockcmd.Convert{Caller: unknown, WaitLimit: 60_000}}, 3 * time.Minute},
+		"TTL of a whole day": {[]lockcmd.Command{&lockcmd.Acquire{TTL: 86_400_000}}, 0},
 	} {
 		got, err := discard(c.commands...).DefaultGrace()
 		if (err != nil) != (c.want == 0) || err == nil && got != c.want {
@@ -41,13 +42,13 @@ func TestGraceCoversDiscardedGrants(t *testing.T) {
 
 // HF-23.8
 func TestDiscardedChangesAreReported(t *testing.T) {
-	if err := discard(&locktable.Acquire{}, &locktable.RevokeGrant{}, &locktable.SetLimits{}).CheckChanges(); err != nil {
+	if err := discard(&lockcmd.Acquire{}, &lockcmd.RevokeGrant{}, &lockcmd.SetLimits{}).CheckChanges(); err != nil {
 		t.Errorf("got %v for commands that leave nothing behind", err)
 	}
-	for _, c := range []locktable.Command{
-		&locktable.SetPolicy{}, &locktable.RevokeToken{}, &locktable.Freeze{}, &locktable.SetPlacement{}, &locktable.UpdateDirectory{}, &locktable.SyncTokens{},
+	for _, c := range []lockcmd.Command{
+		&lockcmd.SetPolicy{}, &lockcmd.RevokeToken{}, &lockcmd.Freeze{}, &lockcmd.SetPlacement{}, &lockcmd.UpdateDirectory{}, &lockcmd.SyncTokens{},
 	} {
-		if err := discard(&locktable.Acquire{}, c).CheckChanges(); !strings.HasSuffix(fmt.Sprint(err), "changes: 1 "+c.Kind()) {
+		if err := discard(&lockcmd.Acquire{}, c).CheckChanges(); !strings.HasSuffix(fmt.Sprint(err), "changes: 1 "+c.Kind()) {
 			t.Errorf("got %v, want an error that names %s", err, c.Kind())
 		}
 	}

@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A copy of a backup cannot know which epochs other recoveries have used, so epochs come from the wall
 // clock: an epoch is a number of seconds since 2026-01-01 UTC (HF-23.4).
 
 const (
-	epochOriginUnix = locktable.EpochOrigin
+	epochOriginUnix = lockcmd.EpochOrigin
 	// A clock is plausible from maxClockSkew before the source's time until maxSourceAge after it.
 	maxClockSkew = time.Minute
 	maxSourceAge = 366 * 24 * time.Hour
@@ -30,7 +30,7 @@ func epochAt(t time.Time) int64 { return t.Unix() - epochOriginUnix }
 // EpochAt returns the epoch of a point in time, or an error if it is outside the range of epochs.
 func EpochAt(t time.Time) (uint32, error) {
 	epoch := epochAt(t)
-	if epoch < 1 || epoch > locktable.MaxEpoch {
+	if epoch < 1 || epoch > lockcmd.MaxEpoch {
 		return 0, fmt.Errorf("the clock reads %s, which is outside the range of epochs", t.UTC().Format(time.RFC3339))
 	}
 	return uint32(epoch), nil
@@ -38,7 +38,7 @@ func EpochAt(t time.Time) (uint32, error) {
 
 // TokenOffset returns the number of tokens that a recovery skips. It preserves the order of recovery IDs (HF-23.6).
 func TokenOffset(recoveryID uint32) uint32 {
-	return uint32(uint64(recoveryID) * locktable.MaxTokenOffset >> 32)
+	return uint32(uint64(recoveryID) * lockcmd.MaxTokenOffset >> 32)
 }
 
 // EpochStart returns the time at which the clock first yields an epoch.
@@ -65,8 +65,8 @@ func chooseEpoch(now time.Time, src Source, opts Options) (epoch uint32, warning
 		}
 		warnings = append(warnings, "Fencing depends on --epoch being above that of every earlier recovery, because "+problem+".")
 	}
-	if chosen > locktable.MaxEpoch {
-		return 0, nil, &Error{fmt.Sprintf("epoch %d exceeds the limit of %d", chosen, uint32(locktable.MaxEpoch)), "check --epoch and the clock"}
+	if chosen > lockcmd.MaxEpoch {
+		return 0, nil, &Error{fmt.Sprintf("epoch %d exceeds the limit of %d", chosen, uint32(lockcmd.MaxEpoch)), "check --epoch and the clock"}
 	}
 	if err := CheckFutureEpoch(latest, uint32(lowest), opts); err != nil {
 		return 0, nil, err
@@ -84,7 +84,7 @@ func epochAboveLostTokens(now time.Time, src Source, opts Options) int64 {
 	if !opts.AllowFutureEpoch || src.Time.IsZero() {
 		return 0
 	}
-	const epochAtMaxRate = 2 * time.Second // see locktable.MaxTokenRate
+	const epochAtMaxRate = 2 * time.Second // see lockcmd.MaxTokenRate
 	return int64(src.Table.MinNextEpoch()) + int64((now.Sub(src.Time)+epochAtMaxRate-1)/epochAtMaxRate)
 }
 
@@ -96,7 +96,7 @@ func earliestTrueEpoch(now time.Time, src Source) int64 {
 	if epochAt(now) >= int64(src.Table.MinNextEpoch()) {
 		earliest = min(earliest, epochAt(now))
 	}
-	if earliest > locktable.MaxEpoch {
+	if earliest > lockcmd.MaxEpoch {
 		return 0
 	}
 	return earliest
@@ -129,7 +129,7 @@ func CheckFutureEpoch(now time.Time, lowest uint32, opts Options) error {
 func clockProblem(now, saved time.Time) string {
 	reads, state := "the clock reads "+now.UTC().Format(time.RFC3339), saved.UTC().Format(time.RFC3339)
 	switch {
-	case epochAt(now) <= 0 || epochAt(now) > locktable.MaxEpoch:
+	case epochAt(now) <= 0 || epochAt(now) > lockcmd.MaxEpoch:
 		return reads + ", which is not between 2026 and 2152"
 	case saved.IsZero():
 	case saved.Sub(now) > maxClockSkew:

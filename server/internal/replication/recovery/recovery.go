@@ -1,7 +1,7 @@
 // Package recovery starts a new incarnation of a cluster from a copy of its state (HF-23). Restoring a
 // backup, recovering from a lost majority and promoting a standby differ only in their Source.
 //
-// Run chooses an epoch, applies locktable.Recover, and atomically writes a data directory whose only voter
+// Run chooses an epoch, applies lockcmd.Recover, and atomically writes a data directory whose only voter
 // is a new node. That node starts with its usual flags, and other nodes join it with empty directories.
 package recovery
 
@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -234,13 +235,13 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	}
 	entry := logcodec.Entry{
 		Stamp: before.Time, Version: table.SemanticsVersion(),
-		Commands: []locktable.Command{&locktable.Recover{
+		Commands: []lockcmd.Command{&lockcmd.Recover{
 			Epoch: epoch, SessionKey: key, TokenOffset: offset, Grace: (grace + time.Millisecond - 1).Milliseconds(),
 		}},
 	}
 	effects, err := raftnode.ApplyEntry(table, index, entry, true)
-	if err == nil && effects.Results[0].Outcome != locktable.Done {
-		return nil, fmt.Errorf("epoch %d is not from %d to %d", epoch, table.MinNextEpoch(), uint32(locktable.MaxEpoch))
+	if err == nil && effects.Results[0].Outcome != lockcmd.Done {
+		return nil, fmt.Errorf("epoch %d is not from %d to %d", epoch, table.MinNextEpoch(), uint32(lockcmd.MaxEpoch))
 	}
 	entry.Commands = nil
 	for err == nil && effects.Backlog {
@@ -281,16 +282,16 @@ func apply(src Source, epoch uint32, grace time.Duration) (*Report, error) {
 	return report, nil
 }
 
-func duration(ms locktable.Millis) time.Duration { return time.Duration(ms) * time.Millisecond }
+func duration(ms lockcmd.Millis) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 // auditRecord returns the first command of the new log. The recovery itself is part of the snapshot, so
 // that no node can ever serve the state from before it.
-func auditRecord(src Source, opts Options, r *Report) locktable.Command {
+func auditRecord(src Source, opts Options, r *Report) lockcmd.Command {
 	var discarded string
 	if d := src.Discarded; d != nil {
 		discarded = fmt.Sprintf("; entries discarded: %d to %d", d.First, d.Last)
 	}
-	return &locktable.RecordAction{
+	return &lockcmd.RecordAction{
 		Principal: opts.Principal, Action: "cluster.recover", Target: r.Incarnation.String(), Result: "done",
 		Reason: fmt.Sprintf("from %q at index %d of epoch %d; sessions ended: %d, grants ended: %d, grace period: %v%s",
 			src.Description, r.Index, r.PreviousEpoch, r.Sessions, r.Grants, r.Grace, discarded),

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
@@ -18,18 +19,18 @@ import (
 // newSource returns a state in which one session with a TTL of a minute holds the given number of locks.
 func newSource(locks int) Source {
 	table := locktable.New()
-	commands := []locktable.Command{
-		&locktable.Bootstrap{ClusterID: "c-test", TokenFloor: uint64(locktable.FirstToken(0) - 1)}, &locktable.OpenSession{Namespace: "default", TTL: 60_000},
+	commands := []lockcmd.Command{
+		&lockcmd.Bootstrap{ClusterID: "c-test", TokenFloor: uint64(lockcmd.FirstToken(0) - 1)}, &lockcmd.OpenSession{Namespace: "default", TTL: 60_000},
 	}
-	limits := locktable.DefaultLimits
+	limits := lockcmd.DefaultLimits
 	limits.GrantsPerSession = uint32(locks)
-	commands = append(commands, &locktable.SetLimits{Limits: limits})
+	commands = append(commands, &lockcmd.SetLimits{Limits: limits})
 	for i := range locks {
-		commands = append(commands, &locktable.Acquire{
-			Caller: locktable.Caller{Session: 1}, Claims: []locktable.Claim{{Name: "jobs/" + strconv.Itoa(i), Mode: locktable.X}},
+		commands = append(commands, &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: "jobs/" + strconv.Itoa(i), Mode: lockcmd.X}},
 		})
 	}
-	table.Apply(locktable.Batch{Index: 7, Stamp: 1000, Commands: commands})
+	table.Apply(lockcmd.Batch{Index: 7, Stamp: 1000, Commands: commands})
 	return Source{Table: table, Time: time.Now(), Description: "test"}
 }
 
@@ -75,7 +76,7 @@ func TestConsecutiveRecoveriesDiffer(t *testing.T) {
 	t.Parallel()
 	a, b := newSource(1), newSource(1)
 	first, second := mustRun(t, a, Options{Dir: t.TempDir()}), mustRun(t, b, Options{Dir: t.TempDir()})
-	if second.Epoch <= first.Epoch || second.FirstToken-first.FirstToken < locktable.MaxTokenRate+locktable.MaxTokenBurst {
+	if second.Epoch <= first.Epoch || second.FirstToken-first.FirstToken < lockcmd.MaxTokenRate+lockcmd.MaxTokenBurst {
 		t.Errorf("first tokens are %d and %d", first.FirstToken, second.FirstToken)
 	}
 	if id := a.Table.NthSessionID(2); id == b.Table.NthSessionID(2) {
@@ -88,15 +89,15 @@ func TestConsecutiveRecoveriesDiffer(t *testing.T) {
 func TestRecoveriesToOneEpochDiffer(t *testing.T) {
 	run := func() *Report {
 		src := newSource(1)
-		report := mustRun(t, src, Options{Dir: t.TempDir(), Epoch: locktable.MaxEpoch, AllowFutureEpoch: true, DryRun: true})
-		effects := src.Table.Apply(locktable.Batch{Index: 9, Stamp: 1000, Commands: []locktable.Command{
-			&locktable.OpenSession{Namespace: "default", TTL: 60_000},
-			&locktable.Acquire{Caller: locktable.Caller{Session: src.Table.NthSessionID(2)}, Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}}},
+		report := mustRun(t, src, Options{Dir: t.TempDir(), Epoch: lockcmd.MaxEpoch, AllowFutureEpoch: true, DryRun: true})
+		effects := src.Table.Apply(lockcmd.Batch{Index: 9, Stamp: 1000, Commands: []lockcmd.Command{
+			&lockcmd.OpenSession{Namespace: "default", TTL: 60_000},
+			&lockcmd.Acquire{Caller: lockcmd.Caller{Session: src.Table.NthSessionID(2)}, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}},
 		}})
 		if got := int64(effects.Results[1].Grant.Token); got != report.FirstToken {
 			t.Fatalf("got token %d, but the report says %d", got, report.FirstToken)
 		}
-		if century := int64(100 * 366 * 24 * 3600 * locktable.MaxTokenRate); report.FirstToken < 1e15 || report.FirstToken+century >= 1<<53 {
+		if century := int64(100 * 366 * 24 * 3600 * lockcmd.MaxTokenRate); report.FirstToken < 1e15 || report.FirstToken+century >= 1<<53 {
 			t.Fatalf("the first token is %d", report.FirstToken)
 		}
 		return report
@@ -180,7 +181,7 @@ func TestChooseEpoch(t *testing.T) {
 		"clock far ahead":         {now: 1e9, saved: 900, message: "more than a year"},
 		"flag replaces the clock": {now: 1e9, saved: 900, opts: Options{Epoch: 1000}, want: 1000, message: "depends on --epoch"},
 		"flag below the source":   {now: 1e9, saved: 900, source: 800, opts: Options{Epoch: 800}, message: "at least 801"},
-		"flag too large":          {now: 1000, saved: 900, opts: Options{Epoch: locktable.MaxEpoch + 1}, message: "exceeds the limit"},
+		"flag too large":          {now: 1000, saved: 900, opts: Options{Epoch: lockcmd.MaxEpoch + 1}, message: "exceeds the limit"},
 		"after a century":         {now: 3.2e9, saved: 3.2e9, want: 3.2e9},
 		"clock beyond the range":  {now: 1e10, saved: 1e10, message: "not between 2026 and 2152"},
 
@@ -193,7 +194,7 @@ func TestChooseEpoch(t *testing.T) {
 		"lowest flag, fast source": {now: 1000, saved: 1e9, source: 100, opts: Options{Epoch: 101}, want: 1000, message: "depends on --epoch"},
 	} {
 		table := locktable.New()
-		table.Apply(locktable.Batch{Index: 1, Commands: []locktable.Command{&locktable.Recover{Epoch: c.source}}})
+		table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.Recover{Epoch: c.source}}})
 		got, warnings, err := chooseEpoch(at(c.now), Source{Table: table, Time: at(c.saved)}, c.opts)
 		message := strings.Join(warnings, " ")
 		if err != nil {

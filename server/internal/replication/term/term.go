@@ -13,7 +13,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const (
@@ -40,7 +40,7 @@ type Config struct {
 	// GracePeriod is the length of the grace periods that start while this node leads. 0 disables them.
 	GracePeriod time.Duration
 	// GraceCause returns the reason to begin a term with a grace period, or NoGrace.
-	GraceCause func() locktable.GraceCause
+	GraceCause func() lockcmd.GraceCause
 	// Survey returns the members. Unless enough accepts what is known, it polls them until it does, or until each has
 	// responded or failed.
 	Survey func(ctx context.Context, enough func([]Member) bool) []Member
@@ -55,31 +55,31 @@ func NewOpener(config Config) *Opener { return &Opener{config: config} }
 
 // Bootstrap sets the token floor of a new cluster, and returns the commands of its first entry. The cluster starts
 // with the highest semantics version and in the grace period, unless a member is known to be too old for that.
-func (o *Opener) Bootstrap(ctx context.Context, first *locktable.Bootstrap) []locktable.Command {
+func (o *Opener) Bootstrap(ctx context.Context, first *lockcmd.Bootstrap) []lockcmd.Command {
 	members := o.survey(ctx, func(members []Member) bool { return all(members, isUp) })
-	first.TokenFloor = max(o.floor(members), uint64(locktable.FirstToken(0)-1)) // 0 would mean semantics version 0
+	first.TokenFloor = max(o.floor(members), uint64(lockcmd.FirstToken(0)-1)) // 0 would mean semantics version 0
 	if slices.ContainsFunc(members, isOld) {
-		return []locktable.Command{first}
+		return []lockcmd.Command{first}
 	}
-	return []locktable.Command{first, o.beginTerm(first.TokenFloor, locktable.GraceOfNewCluster)}
+	return []lockcmd.Command{first, o.beginTerm(first.TokenFloor, lockcmd.GraceOfNewCluster)}
 }
 
 // Open returns the commands that must precede all others of a term, given the active semantics version. It
 // activates the highest version if all members support it, and returns nothing if BeginTerm is not available.
-func (o *Opener) Open(ctx context.Context, active uint32) (commands []locktable.Command) {
-	if active < new(locktable.BeginTerm).MinVersion() {
+func (o *Opener) Open(ctx context.Context, active uint32) (commands []lockcmd.Command) {
+	if active < new(lockcmd.BeginTerm).MinVersion() {
 		blocks := func(m Member) bool { return m.Down || isOld(m) }
 		members := o.config.Survey(ctx, func(members []Member) bool { return all(members, isUp) || slices.ContainsFunc(members, blocks) })
 		if !all(members, isUp) || slices.ContainsFunc(members, isOld) {
 			return nil
 		}
-		commands = []locktable.Command{&locktable.SetSemantics{Version: locktable.MaxSemanticsVersion}}
+		commands = []lockcmd.Command{&lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion}}
 	}
 	return append(commands, o.beginTerm(o.floor(o.survey(ctx, majorityAgrees)), o.config.GraceCause()))
 }
 
-func (o *Opener) beginTerm(floor uint64, grace locktable.GraceCause) *locktable.BeginTerm {
-	return &locktable.BeginTerm{TokenFloor: floor, GracePeriod: o.config.GracePeriod.Milliseconds(), StartGrace: grace}
+func (o *Opener) beginTerm(floor uint64, grace lockcmd.GraceCause) *lockcmd.BeginTerm {
+	return &lockcmd.BeginTerm{TokenFloor: floor, GracePeriod: o.config.GracePeriod.Milliseconds(), StartGrace: grace}
 }
 
 // survey repeats Config.Survey until a majority of the voters has responded, or clockTimeout has passed.
@@ -111,7 +111,7 @@ func (o *Opener) floor(members []Member) uint64 {
 		return 0
 	}
 	now := clocks[min(majority(members), len(clocks))-1]
-	floor, ok := locktable.BootstrapFloor(now.UnixMicro())
+	floor, ok := lockcmd.BootstrapFloor(now.UnixMicro())
 	if !ok {
 		o.config.Logger.Warn("the clock is wrong, so fencing tokens may be below those of lost data", "clock", now)
 	}
@@ -145,7 +145,7 @@ func majority(members []Member) int {
 }
 
 func isUp(m Member) bool  { return m.Up }
-func isOld(m Member) bool { return m.MaxVersion != 0 && m.MaxVersion < locktable.MaxSemanticsVersion }
+func isOld(m Member) bool { return m.MaxVersion != 0 && m.MaxVersion < lockcmd.MaxSemanticsVersion }
 
 func all(members []Member, f func(Member) bool) bool { return count(members, f) == len(members) }
 

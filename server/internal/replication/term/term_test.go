@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 var noon = time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
 
 func voter(offset time.Duration) Member {
-	return Member{Voter: true, Up: true, MaxVersion: locktable.MaxSemanticsVersion, Clock: noon.Add(offset)}
+	return Member{Voter: true, Up: true, MaxVersion: lockcmd.MaxSemanticsVersion, Clock: noon.Add(offset)}
 }
 
 func down(m Member) Member {
@@ -26,9 +26,9 @@ func down(m Member) Member {
 var oldVoter = Member{Voter: true, Up: true, MaxVersion: 1}
 
 // newOpener returns an Opener that knows some members, and learns of the polled ones only if it asks.
-func newOpener(cause locktable.GraceCause, known, polled []Member) *Opener {
+func newOpener(cause lockcmd.GraceCause, known, polled []Member) *Opener {
 	return NewOpener(Config{
-		GracePeriod: time.Second, GraceCause: func() locktable.GraceCause { return cause }, Logger: slog.New(slog.DiscardHandler),
+		GracePeriod: time.Second, GraceCause: func() lockcmd.GraceCause { return cause }, Logger: slog.New(slog.DiscardHandler),
 		Survey: func(_ context.Context, enough func([]Member) bool) []Member {
 			if enough(known) || polled == nil {
 				return known
@@ -38,13 +38,13 @@ func newOpener(cause locktable.GraceCause, known, polled []Member) *Opener {
 	})
 }
 
-func begin(offset time.Duration, cause locktable.GraceCause) *locktable.BeginTerm {
-	return &locktable.BeginTerm{TokenFloor: uint64(noon.Add(offset).UnixMicro()), GracePeriod: 1000, StartGrace: cause}
+func begin(offset time.Duration, cause lockcmd.GraceCause) *lockcmd.BeginTerm {
+	return &lockcmd.BeginTerm{TokenFloor: uint64(noon.Add(offset).UnixMicro()), GracePeriod: 1000, StartGrace: cause}
 }
 
-func wantCommands(t *testing.T, got []locktable.Command, want ...locktable.Command) {
+func wantCommands(t *testing.T, got []lockcmd.Command, want ...lockcmd.Command) {
 	t.Helper()
-	if !slices.EqualFunc(got, want, func(a, b locktable.Command) bool { return reflect.DeepEqual(a, b) }) {
+	if !slices.EqualFunc(got, want, func(a, b lockcmd.Command) bool { return reflect.DeepEqual(a, b) }) {
 		for _, c := range got {
 			t.Logf("got %#v", c)
 		}
@@ -73,8 +73,8 @@ func TestFloorIsTheClockOfAMajority(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				got := newOpener(locktable.NoGrace, c.known, c.polled).Open(t.Context(), locktable.MaxSemanticsVersion)
-				wantCommands(t, got, begin(c.want, locktable.NoGrace))
+				got := newOpener(lockcmd.NoGrace, c.known, c.polled).Open(t.Context(), lockcmd.MaxSemanticsVersion)
+				wantCommands(t, got, begin(c.want, lockcmd.NoGrace))
 			})
 		})
 	}
@@ -82,20 +82,20 @@ func TestFloorIsTheClockOfAMajority(t *testing.T) {
 
 // HF-6.5, HF-10.7, HF-23.10
 func TestTermActivatesTheVersionOnlyIfAllMembersSupportIt(t *testing.T) {
-	open := func(third Member) []locktable.Command {
-		return newOpener(locktable.GraceAfterLostWrite, []Member{voter(0), voter(0), third}, nil).Open(t.Context(), 1)
+	open := func(third Member) []lockcmd.Command {
+		return newOpener(lockcmd.GraceAfterLostWrite, []Member{voter(0), voter(0), third}, nil).Open(t.Context(), 1)
 	}
-	wantCommands(t, open(voter(0)), &locktable.SetSemantics{Version: locktable.MaxSemanticsVersion}, begin(0, locktable.GraceAfterLostWrite))
+	wantCommands(t, open(voter(0)), &lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion}, begin(0, lockcmd.GraceAfterLostWrite))
 	wantCommands(t, open(oldVoter))
 	wantCommands(t, open(down(voter(0))))
 }
 
 // HF-23.10
 func TestNewClusterStartsInTheGracePeriod(t *testing.T) {
-	bootstrap := func(third Member) []locktable.Command {
-		return newOpener(locktable.NoGrace, []Member{voter(time.Hour), voter(0), third}, nil).Bootstrap(t.Context(), &locktable.Bootstrap{})
+	bootstrap := func(third Member) []lockcmd.Command {
+		return newOpener(lockcmd.NoGrace, []Member{voter(time.Hour), voter(0), third}, nil).Bootstrap(t.Context(), &lockcmd.Bootstrap{})
 	}
-	first := &locktable.Bootstrap{TokenFloor: uint64(noon.UnixMicro())}
-	wantCommands(t, bootstrap(voter(0)), first, begin(0, locktable.GraceOfNewCluster))
+	first := &lockcmd.Bootstrap{TokenFloor: uint64(noon.UnixMicro())}
+	wantCommands(t, bootstrap(voter(0)), first, begin(0, lockcmd.GraceOfNewCluster))
 	wantCommands(t, bootstrap(oldVoter), first)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
@@ -34,7 +34,7 @@ type Config struct {
 	// State returns the policy and API tokens that this node has applied, and a channel that is closed
 	// when they change. A change must be visible before the results and events of its log entry are.
 	// The default is the state of a new cluster.
-	State func() (*locktable.AdmissionState, <-chan struct{})
+	State func() (*lockcmd.AdmissionState, <-chan struct{})
 	// OnDenied, if set, is called once for every denial that the Guard makes. It runs on the
 	// request path, so it must be safe for concurrent use and must not block.
 	OnDenied func(Denial)
@@ -57,8 +57,8 @@ var (
 // New returns a Guard. The caller must also call Run.
 func New(config Config) *Guard {
 	if config.State == nil {
-		empty := locktable.NewAdmissionState()
-		config.State = func() (*locktable.AdmissionState, <-chan struct{}) { return empty, nil }
+		empty := lockcmd.NewAdmissionState()
+		config.State = func() (*lockcmd.AdmissionState, <-chan struct{}) { return empty, nil }
 	}
 	return &Guard{config: config, denials: newDenialCounter(), trackers: map[*Tracker]struct{}{}}
 }
@@ -70,9 +70,9 @@ func (g *Guard) Enabled() bool { return g.config.Authenticator != nil }
 func (g *Guard) Policy() *policy.Policy { return g.state().Policy }
 
 // AdmissionState returns the policy, API tokens and placements that this node has applied.
-func (g *Guard) AdmissionState() *locktable.AdmissionState { return g.state() }
+func (g *Guard) AdmissionState() *lockcmd.AdmissionState { return g.state() }
 
-func (g *Guard) state() *locktable.AdmissionState {
+func (g *Guard) state() *lockcmd.AdmissionState {
 	state, _ := g.config.State()
 	return state
 }
@@ -149,7 +149,7 @@ func (g *Guard) Authorize(ctx context.Context, need Requirement) (*policy.Access
 }
 
 // AuthorizeAt is like Authorize, but uses the given policy and API tokens.
-func (g *Guard) AuthorizeAt(ctx context.Context, state *locktable.AdmissionState, need Requirement) (*policy.Access, *v1.Error) {
+func (g *Guard) AuthorizeAt(ctx context.Context, state *lockcmd.AdmissionState, need Requirement) (*policy.Access, *v1.Error) {
 	id := Caller(ctx)
 	if err := g.checkCredential(state, id.Principal, tokenID(id)); err != nil {
 		return nil, g.rejectCredential(ctx, id, err)
@@ -166,7 +166,7 @@ func (g *Guard) AuthorizeAt(ctx context.Context, state *locktable.AdmissionState
 
 // checkCredential repeats the checks of an authenticated identity that depend on replicated state.
 // The empty principal is allowed everything, so it must never pass while authentication is enabled.
-func (g *Guard) checkCredential(state *locktable.AdmissionState, principal, tokenID string) error {
+func (g *Guard) checkCredential(state *lockcmd.AdmissionState, principal, tokenID string) error {
 	switch {
 	case !g.Enabled():
 		return nil

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // Publisher publishes the replicated policy and API tokens, so that request handlers can read them
@@ -17,22 +17,22 @@ type Publisher struct {
 }
 
 type authVersion struct {
-	state    *locktable.AdmissionState
+	state    *lockcmd.AdmissionState
 	replaced chan struct{}
 }
 
 // Load returns the state as of the last entry that this node has applied. It is never nil.
-func (p *Publisher) Load() *locktable.AdmissionState { return p.version().state }
+func (p *Publisher) Load() *lockcmd.AdmissionState { return p.version().state }
 
 // Watch is like Load, and also returns a channel that is closed once that state has been replaced.
-func (p *Publisher) Watch() (*locktable.AdmissionState, <-chan struct{}) {
+func (p *Publisher) Watch() (*lockcmd.AdmissionState, <-chan struct{}) {
 	v := p.version()
 	return v.state, v.replaced
 }
 
 func (p *Publisher) version() *authVersion {
 	if p.current.Load() == nil {
-		p.current.CompareAndSwap(nil, &authVersion{locktable.NewAdmissionState(), make(chan struct{})})
+		p.current.CompareAndSwap(nil, &authVersion{lockcmd.NewAdmissionState(), make(chan struct{})})
 	}
 	return p.current.Load()
 }
@@ -48,7 +48,7 @@ func (p *Publisher) Applied(e *journal.Entry) {
 func (p *Publisher) Restored(s journal.Snapshot) { p.publish(s.Admission) }
 
 // publish replaces the state and notifies watchers.
-func (p *Publisher) publish(state *locktable.AdmissionState) {
+func (p *Publisher) publish(state *lockcmd.AdmissionState) {
 	if old := p.current.Swap(&authVersion{state, make(chan struct{})}); old != nil {
 		close(old.replaced)
 	}

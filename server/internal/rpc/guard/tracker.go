@@ -8,7 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -28,8 +28,8 @@ type Tracker struct {
 
 	arrivedAt uint64 // of need.Namespace when the call started
 
-	mu      sync.Mutex                // guards the fields below; never held together with Guard.mu
-	checked *locktable.AdmissionState // access and err are at least as recent as this state
+	mu      sync.Mutex              // guards the fields below; never held together with Guard.mu
+	checked *lockcmd.AdmissionState // access and err are at least as recent as this state
 	access  *policy.Access
 	err     *v1.Error // final once set
 	closed  bool

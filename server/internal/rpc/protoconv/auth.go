@@ -12,8 +12,9 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
@@ -37,8 +38,8 @@ type Sender struct {
 	Groups    []string
 }
 
-func (s Sender) caller() locktable.Caller {
-	return locktable.Caller{Principal: s.Principal, Groups: s.Groups}
+func (s Sender) caller() lockcmd.Caller {
+	return lockcmd.Caller{Principal: s.Principal, Groups: s.Groups}
 }
 
 // ParsePolicy validates the policy of a request as the lock table will.
@@ -58,12 +59,12 @@ func ParsePolicy(p *v1.Policy) (policy.Document, *v1.Error) {
 	return document, apierror.FromError(err)
 }
 
-func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (locktable.Command, *v1.Error) {
+func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	document, err := ParsePolicy(req.GetPolicy())
 	if err != nil {
 		return nil, err
 	}
-	return &locktable.SetPolicy{
+	return &lockcmd.SetPolicy{
 		Principal:        sender.Principal,
 		Groups:           sender.Groups,
 		Policy:           document,
@@ -74,21 +75,21 @@ func setPolicyCommand(req *v1.SetPolicyRequest, sender Sender) (locktable.Comman
 }
 
 // ParseTokenTTL returns the lifetime of a new API token in milliseconds.
-func ParseTokenTTL(req *v1.CreateTokenRequest) (locktable.Millis, *v1.Error) {
+func ParseTokenTTL(req *v1.CreateTokenRequest) (lockcmd.Millis, *v1.Error) {
 	if req.GetTtl() == nil {
 		return defaultTokenTTL.Milliseconds(), nil
 	}
 	return fieldPath{}.parseDurationIn(tokenTTLRange, "ttl", req.GetTtl())
 }
 
-func createTokenCommand(req *peerv1.CreateToken, sender Sender) (locktable.Command, *v1.Error) {
+func createTokenCommand(req *peerv1.CreateToken, sender Sender) (lockcmd.Command, *v1.Error) {
 	if !slips.IsTokenName(req.GetName()) {
 		return nil, apierror.Invalid("name", "not a token name", slips.TokenNameRule)
 	}
 	if len(req.GetHash()) != sha256.Size {
 		return nil, apierror.Invalid("hash", fmt.Sprintf("%d bytes", len(req.GetHash())), "exactly 32 bytes")
 	}
-	return &locktable.CreateToken{
+	return &lockcmd.CreateToken{
 		Principal: sender.Principal,
 		Groups:    sender.Groups,
 		ID:        req.GetId(),
@@ -99,8 +100,8 @@ func createTokenCommand(req *peerv1.CreateToken, sender Sender) (locktable.Comma
 	}, CheckTokenID(req.GetId())
 }
 
-func revokeTokenCommand(req *v1.RevokeTokenRequest, sender Sender) (locktable.Command, *v1.Error) {
-	return &locktable.RevokeToken{Principal: sender.Principal, Groups: sender.Groups, ID: req.GetId()}, CheckTokenID(req.GetId())
+func revokeTokenCommand(req *v1.RevokeTokenRequest, sender Sender) (lockcmd.Command, *v1.Error) {
+	return &lockcmd.RevokeToken{Principal: sender.Principal, Groups: sender.Groups, ID: req.GetId()}, CheckTokenID(req.GetId())
 }
 
 // CheckTokenID validates the ID of an API token. It does not quote the value, because a caller may have sent the secret by mistake.
@@ -122,7 +123,7 @@ func APIToken(token catalog.APIToken) *v1.ApiToken {
 	}
 }
 
-func createdToken(c *locktable.CreateToken) *v1.ApiToken {
+func createdToken(c *lockcmd.CreateToken) *v1.ApiToken {
 	return APIToken(catalog.APIToken{ID: c.ID, Name: c.Name, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: c.Principal})
 }
 
@@ -166,7 +167,7 @@ func CheckAuditFilters(req *v1.ListAuditRecordsRequest) *v1.Error {
 		CheckPrefix(req.GetPrefix()),
 		root.checkString("principal", req.GetPrincipal(), policy.MaxSubjectBytes),
 		root.checkString("action", req.GetAction(), maxKeywordBytes),
-		root.checkString("target", req.GetTarget(), locktable.MaxNameBytes),
+		root.checkString("target", req.GetTarget(), lockname.MaxNameBytes),
 		root.checkString("result", req.GetResult(), maxKeywordBytes),
 		root.checkString("page_token", req.GetPageToken(), maxPageTokenBytes),
 	)

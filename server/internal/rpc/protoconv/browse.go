@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -46,12 +48,12 @@ func (l Listing) Parse(req PageRequest) (position string, size int, err *v1.Erro
 const waitTokenPrefix = "w:"
 
 // WaitPageToken returns the token for the page that follows the request with the given arrival.
-func WaitPageToken(last locktable.Index) string {
+func WaitPageToken(last lockcmd.Index) string {
 	return encodePageToken(waitTokenPrefix, fmt.Sprint(last.Entry, last.Offset))
 }
 
 // ParseWaitPageToken returns the arrival after which a page starts, or zero for the first page.
-func ParseWaitPageToken(req *v1.ListWaitsRequest) (after locktable.Index, err *v1.Error) {
+func ParseWaitPageToken(req *v1.ListWaitsRequest) (after lockcmd.Index, err *v1.Error) {
 	last, err := decodePageToken(waitTokenPrefix, req.GetPageToken())
 	if last == "" {
 		return after, err
@@ -75,7 +77,7 @@ func CheckQuery(query string) *v1.Error {
 	if query == "" {
 		return apierror.Invalid("query", "missing", "at least 1 byte")
 	}
-	return fieldPath{}.checkString("query", query, locktable.MaxNameBytes)
+	return fieldPath{}.checkString("query", query, lockname.MaxNameBytes)
 }
 
 // CheckTarget validates a required session_id field, and optional grant_id and namespace fields.
@@ -84,7 +86,7 @@ func CheckTarget(session uint64, grant int64, namespace string) *v1.Error {
 }
 
 // LockSummary converts a summary that was read at cluster time now.
-func LockSummary(l *locktable.LockSummary, now locktable.Millis) *v1.LockSummary {
+func LockSummary(l *locktable.LockSummary, now lockcmd.Millis) *v1.LockSummary {
 	out := &v1.LockSummary{
 		Name: l.Name, HasChildren: l.HasChildren, Restricted: l.Restricted, Mode: modes[l.Mode],
 		HoldersTotal: uint32(l.Holders), WaitersTotal: uint32(l.Waiters), TombstonesTotal: uint32(l.Tombstones),
@@ -97,7 +99,7 @@ func LockSummary(l *locktable.LockSummary, now locktable.Millis) *v1.LockSummary
 }
 
 // Waits converts waits that were read at cluster time now.
-func Waits(waits []locktable.WaitView, now locktable.Millis) (out []*v1.Wait) {
+func Waits(waits []locktable.WaitView, now lockcmd.Millis) (out []*v1.Wait) {
 	for i := range waits {
 		wait := &v1.Wait{Waiter: Waiter(&waits[i].Waiter, now), BlockersTotal: uint32(waits[i].BlockersTotal)}
 		wait.ParentGrantIds, wait.GroupSize = toGrantIDs(waits[i].Waiter.Parents), uint32(waits[i].GroupSize)
@@ -110,7 +112,7 @@ func Waits(waits []locktable.WaitView, now locktable.Millis) (out []*v1.Wait) {
 }
 
 // HeldGrants converts grants that were read at cluster time now.
-func HeldGrants(grants []locktable.HolderView, now locktable.Millis) (out []*v1.HeldGrant) {
+func HeldGrants(grants []locktable.HolderView, now lockcmd.Millis) (out []*v1.HeldGrant) {
 	for i := range grants {
 		out = append(out, &v1.HeldGrant{Holder: toHolder(&grants[i], now), LockDelay: toDuration(grants[i].LockDelay)})
 	}
@@ -118,24 +120,24 @@ func HeldGrants(grants []locktable.HolderView, now locktable.Millis) (out []*v1.
 }
 
 // SetSessionDetails fills in resp from details that were read at cluster time now.
-func SetSessionDetails(resp *v1.GetSessionResponse, d *locktable.SessionDetails, now locktable.Millis) {
+func SetSessionDetails(resp *v1.GetSessionResponse, d *locktable.SessionDetails, now lockcmd.Millis) {
 	resp.Session, resp.Grants, resp.Waits = Session(&d.Session, now), HeldGrants(d.Grants, now), Waits(d.Waits, now)
-	if d.Ended != locktable.NotEnded {
+	if d.Ended != lockcmd.NotEnded {
 		resp.Ended, resp.Detail, resp.Session.ExpiresIn = endReasons[d.Ended], d.Detail, toDuration(0)
 	}
 }
 
 // PredictedOutcome converts an outcome that was predicted at cluster time now.
-func PredictedOutcome(p *locktable.PredictedOutcome, now locktable.Millis) *v1.PredictedOutcome {
+func PredictedOutcome(p *locktable.PredictedOutcome, now lockcmd.Millis) *v1.PredictedOutcome {
 	return &v1.PredictedOutcome{Waiter: Waiter(&p.Waiter, now), Outcome: outcomes[p.Outcome], Delay: toDuration(p.Delay)}
 }
 
 // QuotaUsage reads the usage and quota of a namespace or principal.
-func QuotaUsage(t *locktable.Table, scope locktable.QuotaScope, name string) *v1.QuotaUsage {
+func QuotaUsage(t *locktable.Table, scope lockcmd.QuotaScope, name string) *v1.QuotaUsage {
 	u := t.Usage(scope, name)
 	out := &v1.QuotaUsage{Sessions: uint64(u.Sessions), Grants: uint64(u.Grants), Waiters: uint64(u.Waiters), Bytes: uint64(u.Bytes)}
 	var q policy.Quota
-	if scope == locktable.NamespaceScope {
+	if scope == lockcmd.NamespaceScope {
 		out.Namespace, q = name, t.AdmissionState().Policy.NamespaceQuota(name)
 	} else {
 		out.Principal, q = name, t.AdmissionState().Policy.PrincipalQuota(name)

@@ -5,65 +5,65 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // causeError returns the API error for a rejection that has a cause.
-func causeError(c *locktable.Cause) *v1.Error {
+func causeError(c *lockcmd.Cause) *v1.Error {
 	name, n := c.Names[0], c.Numbers
 	//exhaustive:enforce
 	switch c.Code {
-	case locktable.TTLNotAllowed:
+	case lockcmd.TTLNotAllowed:
 		return violationError("ttl", c)
-	case locktable.LeaseNotAllowed:
+	case lockcmd.LeaseNotAllowed:
 		return violationError("lease", c)
-	case locktable.MaxHoldNotAllowed:
+	case lockcmd.MaxHoldNotAllowed:
 		return violationError("max_hold", c)
-	case locktable.MinHoldNotAllowed:
+	case lockcmd.MinHoldNotAllowed:
 		return violationError("min_hold", c)
-	case locktable.UpgradeNotAllowed:
+	case lockcmd.UpgradeNotAllowed:
 		detail := apierror.Invalid("mode", "the upgrade would hold names below "+name+" that have a max_hold of "+
 			formatLimit(time.Duration(n[1])*time.Millisecond), "")
 		detail.Hint = "acquire the lock in this mode instead of upgrading it"
 		return detail
-	case locktable.RankNotAscending:
+	case lockcmd.RankNotAscending:
 		return apierror.New(apierror.LockOrderViolated,
 			fmt.Sprintf("%s (rank %d) requested while holding %s (rank %d)", name, n[0], c.Names[1], n[1]))
-	case locktable.MixedDeclarations:
+	case lockcmd.MixedDeclarations:
 		return declarationError("the owner or an enclosing scope is part of another declaration")
-	case locktable.DeclarationIDInUse:
+	case lockcmd.DeclarationIDInUse:
 		return declarationError("its ID is in use with other claims")
-	case locktable.DeclaresTooMany:
+	case lockcmd.DeclaresTooMany:
 		return declarationError("it declares %d permits of %s, but the policy sets %d", n[0], name, n[1])
-	case locktable.ClaimNotDeclared:
-		return declarationError("%s on %s is not declared", locktable.Mode(n[0]), name)
-	case locktable.PermitsNotDeclared:
+	case lockcmd.ClaimNotDeclared:
+		return declarationError("%s on %s is not declared", lockcmd.Mode(n[0]), name)
+	case lockcmd.PermitsNotDeclared:
 		return declarationError("it would take %d of %d permits of %s, but declares %d of %d", n[0], n[1], name, n[2], n[3])
-	case locktable.TooManyDeclarations:
+	case lockcmd.TooManyDeclarations:
 		return declarationLimitError(n[0], "active declarations per namespace, or fewer while other principals have some")
-	case locktable.TooManyDeclaredMembers:
+	case lockcmd.TooManyDeclaredMembers:
 		return declarationLimitError(n[0], "grants and requests per declaration")
-	case locktable.TooManyDeclaredWaiters:
+	case lockcmd.TooManyDeclaredWaiters:
 		return declarationLimitError(n[0], "waiting requests with a declaration per namespace, or fewer while other principals have some")
-	case locktable.WaitsForEnclosing:
+	case lockcmd.WaitsForEnclosing:
 		return apierror.New(apierror.SelfDeadlock, name, n[0])
-	case locktable.SuspendedByFreeze, locktable.SuspendedByMove, locktable.SuspendedByGracePeriod, locktable.SuspendedByTombstone:
+	case lockcmd.SuspendedByFreeze, lockcmd.SuspendedByMove, lockcmd.SuspendedByGracePeriod, lockcmd.SuspendedByTombstone:
 		// These explain an outcome, not a rejection.
-	case locktable.CauseCodeEnd:
+	case lockcmd.CauseCodeEnd:
 	}
 	return apierror.Unsupported("cause", c.Code)
 }
 
-func violationError(field string, c *locktable.Cause) *v1.Error {
-	format := func(ms locktable.Millis) string { return formatLimit(time.Duration(ms) * time.Millisecond) }
+func violationError(field string, c *lockcmd.Cause) *v1.Error {
+	format := func(ms lockcmd.Millis) string { return formatLimit(time.Duration(ms) * time.Millisecond) }
 	value, limit, bound := c.Numbers[0], c.Numbers[1], "at most "
 	if value < limit {
 		bound = "at least "
 	}
 	detail := apierror.Invalid(field, format(value)+" is not allowed by the lock policy of "+c.Names[0], bound+format(limit))
 	detail.Hint = "change the request, or ask an administrator to change `locks` in the policy"
-	if c.Code == locktable.TTLNotAllowed && value > limit {
+	if c.Code == lockcmd.TTLNotAllowed && value > limit {
 		detail.Hint = "use a session with a shorter TTL, or give the lock a lease within the limit"
 	}
 	return detail

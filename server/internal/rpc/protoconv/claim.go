@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -19,9 +19,9 @@ type claimFields interface {
 }
 
 // parseClaim validates a claim and stores it in out.
-func (p fieldPath) parseClaim(in claimFields, out *locktable.Claim) *v1.Error {
+func (p fieldPath) parseClaim(in claimFields, out *lockcmd.Claim) *v1.Error {
 	mode, err := p.parseMode(in.GetMode())
-	*out = locktable.Claim{Name: in.GetName(), Mode: mode, Permits: in.GetPermits(), Take: in.GetTake()}
+	*out = lockcmd.Claim{Name: in.GetName(), Mode: mode, Permits: in.GetPermits(), Take: in.GetTake()}
 	if err := cmp.Or(p.checkName("name", out.Name), err); err != nil || out.Permits == 0 && out.Take == 0 {
 		return err
 	}
@@ -30,17 +30,17 @@ func (p fieldPath) parseClaim(in claimFields, out *locktable.Claim) *v1.Error {
 		return p.invalid("permits", fmt.Sprint(out.Permits), fmt.Sprintf("from 1 to %d", policy.MaxPermits))
 	case out.Take > limit:
 		return p.invalid("take", fmt.Sprintf("%d exceeds the number of permits", out.Take), fmt.Sprintf("from 1 to %d", limit))
-	case in.GetMode() != v1.Mode_MODE_UNSPECIFIED && mode != locktable.IX:
+	case in.GetMode() != v1.Mode_MODE_UNSPECIFIED && mode != lockcmd.IX:
 		return apierror.ForField(apierror.InvalidMode, p.join("mode"), "cannot be combined with permits", "leave it unset")
 	}
-	out.Mode, out.Take = locktable.IX, max(out.Take, 1)
+	out.Mode, out.Take = lockcmd.IX, max(out.Take, 1)
 	return nil
 }
 
 // permitsMismatchError describes a claim that does not fit the size of its semaphore (HF-27.2).
 func permitsMismatchError(a Applied) *v1.Error {
-	var claim locktable.Claim
-	if acquire, ok := a.Command.(*locktable.Acquire); ok {
+	var claim lockcmd.Claim
+	if acquire, ok := a.Command.(*lockcmd.Acquire); ok {
 		for _, c := range acquire.Claims {
 			if c.Name == a.Name {
 				claim = c

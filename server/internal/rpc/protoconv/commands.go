@@ -5,14 +5,14 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // Commands validates a call and returns its lock table commands: one per operation for Execute, and
 // exactly one for any other call. One invalid operation fails the whole call.
-func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error) {
-	var command locktable.Command
+func Commands(call *peerv1.Call, sender Sender) ([]lockcmd.Command, *v1.Error) {
+	var command lockcmd.Command
 	var err *v1.Error
 	switch c := call.GetCall().(type) {
 	case *peerv1.Call_Execute:
@@ -20,14 +20,14 @@ func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error)
 	case *peerv1.Call_Operation:
 		command, err = OperationCommand(c.Operation, sender)
 	case *peerv1.Call_Abandon:
-		command = &locktable.Cancel{
+		command = &lockcmd.Cancel{
 			Caller:    sender.caller(),
 			Namespace: c.Abandon.GetNamespace(),
 			Nonce:     c.Abandon.GetNonce(),
 		}
 	case *peerv1.Call_RecordAction:
 		r := c.RecordAction
-		command = &locktable.RecordAction{
+		command = &lockcmd.RecordAction{
 			Principal: sender.Principal, Groups: sender.Groups,
 			Action: r.GetAction(), Target: r.GetTarget(), Result: r.GetResult(), Reason: r.GetReason(),
 		}
@@ -50,7 +50,7 @@ func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error)
 	case *peerv1.Call_Thaw:
 		command, err = thawCommand(c.Thaw, sender)
 	case *peerv1.Call_EndGracePeriod:
-		command = &locktable.EndGrace{Principal: sender.Principal, Groups: sender.Groups}
+		command = &lockcmd.EndGrace{Principal: sender.Principal, Groups: sender.Groups}
 	case *peerv1.Call_SetPolicy:
 		command, err = setPolicyCommand(c.SetPolicy, sender)
 	case *peerv1.Call_CreateToken:
@@ -63,14 +63,14 @@ func Commands(call *peerv1.Call, sender Sender) ([]locktable.Command, *v1.Error)
 	if err != nil {
 		return nil, err
 	}
-	return []locktable.Command{command}, nil
+	return []lockcmd.Command{command}, nil
 }
 
-func openSessionCommand(req *v1.OpenSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
+func openSessionCommand(req *v1.OpenSessionRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	var root fieldPath
 	namespace, namespaceErr := ParseNamespace(req.GetNamespace())
 	ttl, ttlErr := root.parseDuration("ttl", req.GetTtl(), defaultTTL)
-	command := &locktable.OpenSession{
+	command := &lockcmd.OpenSession{
 		Principal: sender.Principal,
 		Groups:    sender.Groups,
 		Namespace: namespace,
@@ -86,31 +86,31 @@ func openSessionCommand(req *v1.OpenSessionRequest, sender Sender) (locktable.Co
 	)
 }
 
-func renewSessionCommand(req *v1.RenewSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
-	return &locktable.RenewSession{
+func renewSessionCommand(req *v1.RenewSessionRequest, sender Sender) (lockcmd.Command, *v1.Error) {
+	return &lockcmd.RenewSession{
 		Principal: sender.Principal,
 		Groups:    sender.Groups,
-		Session:   locktable.SessionID(req.GetSessionId()),
+		Session:   lockcmd.SessionID(req.GetSessionId()),
 		Acked:     req.GetAcked(),
 	}, CheckSessionID(req.GetSessionId())
 }
 
-func closeSessionCommand(req *v1.CloseSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
-	return &locktable.CloseSession{
+func closeSessionCommand(req *v1.CloseSessionRequest, sender Sender) (lockcmd.Command, *v1.Error) {
+	return &lockcmd.CloseSession{
 		Principal: sender.Principal,
 		Groups:    sender.Groups,
-		Session:   locktable.SessionID(req.GetSessionId()),
+		Session:   lockcmd.SessionID(req.GetSessionId()),
 		Abandon:   req.GetAbandon(),
 	}, CheckSessionID(req.GetSessionId())
 }
 
-func revokeGrantCommand(req *v1.RevokeGrantRequest, sender Sender) (locktable.Command, *v1.Error) {
+func revokeGrantCommand(req *v1.RevokeGrantRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	var root fieldPath
-	command := &locktable.RevokeGrant{
+	command := &lockcmd.RevokeGrant{
 		Principal: sender.Principal,
 		Groups:    sender.Groups,
-		Grant:     locktable.GrantID(req.GetGrantId()),
-		Session:   locktable.SessionID(req.GetSessionId()),
+		Grant:     lockcmd.GrantID(req.GetGrantId()),
+		Session:   lockcmd.SessionID(req.GetSessionId()),
 		Namespace: req.GetNamespace(),
 		Reason:    req.GetReason(),
 	}
@@ -122,11 +122,11 @@ func revokeGrantCommand(req *v1.RevokeGrantRequest, sender Sender) (locktable.Co
 	)
 }
 
-func revokeSessionCommand(req *v1.RevokeSessionRequest, sender Sender) (locktable.Command, *v1.Error) {
-	command := &locktable.RevokeSession{
+func revokeSessionCommand(req *v1.RevokeSessionRequest, sender Sender) (lockcmd.Command, *v1.Error) {
+	command := &lockcmd.RevokeSession{
 		Principal: sender.Principal,
 		Groups:    sender.Groups,
-		Session:   locktable.SessionID(req.GetSessionId()),
+		Session:   lockcmd.SessionID(req.GetSessionId()),
 		Namespace: req.GetNamespace(),
 		Reason:    req.GetReason(),
 	}

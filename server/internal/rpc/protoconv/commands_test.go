@@ -12,7 +12,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -59,7 +59,7 @@ func applyOne(t *testing.T, call *peerv1.Call) Applied {
 	if principal, groups := commands[0].Sender(); principal != sender.Principal || !slices.Equal(groups, sender.Groups) {
 		t.Errorf("sender = %q %q, want %v", principal, groups, sender)
 	}
-	return Applied{Command: commands[0], Result: &locktable.Result{Outcome: locktable.Done}}
+	return Applied{Command: commands[0], Result: &lockcmd.Result{Outcome: lockcmd.Done}}
 }
 
 func executeCall(operations ...*v1.Operation) *peerv1.Call {
@@ -118,7 +118,7 @@ func TestEveryCallHasCommandAndReply(t *testing.T) {
 		if got := activeCase(Reply(call, applied, nil), "reply"); got != want {
 			t.Errorf("reply case = %q, want %q", got, want)
 		}
-		applied[0].Result = &locktable.Result{Outcome: locktable.Rejected, Rejection: locktable.SessionNotFound}
+		applied[0].Result = &lockcmd.Result{Outcome: lockcmd.Rejected, Rejection: lockcmd.SessionNotFound}
 		if reply := Reply(call, applied, nil); !strings.Contains(reply.String(), "SESSION_NOT_FOUND") {
 			t.Errorf("reply to a rejected command = %v, want SESSION_NOT_FOUND", reply)
 		}
@@ -129,7 +129,7 @@ func TestUnknownCasesAreErrors(t *testing.T) {
 	if _, err := Commands(&peerv1.Call{}, Sender{}); err.GetReason() != apierror.InvalidArgument {
 		t.Errorf("Commands: got %v, want INVALID_ARGUMENT", err)
 	}
-	applied := Applied{Command: &locktable.Bootstrap{}, Result: &locktable.Result{}}
+	applied := Applied{Command: &lockcmd.Bootstrap{}, Result: &lockcmd.Result{}}
 	if got := Reply(&peerv1.Call{}, []Applied{applied}, nil); got.GetError().GetReason() != apierror.Internal {
 		t.Errorf("Reply: got %v, want INTERNAL", got)
 	}
@@ -143,7 +143,7 @@ func TestBatchConversionDoesNotAllocatePerOperation(t *testing.T) {
 		{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a"}}},
 		{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{GrantId: 1}}},
 	}, 100)...)
-	result := &locktable.Result{Grant: locktable.GrantInfo{ID: 1, Claims: []locktable.Claim{{Name: "a"}}}}
+	result := &lockcmd.Result{Grant: lockcmd.GrantInfo{ID: 1, Claims: []lockcmd.Claim{{Name: "a"}}}}
 	applied := make([]Applied, 200)
 	allocations := testing.AllocsPerRun(10, func() {
 		commands, _ := Commands(call, Sender{})

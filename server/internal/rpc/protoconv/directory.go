@@ -10,6 +10,7 @@ import (
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -52,12 +53,12 @@ func CheckForgetCluster(req *v1.ForgetClusterRequest) *v1.Error {
 
 // CheckApply validates a change from the directory.
 func CheckApply(req *dirv1.ApplyRequest) *v1.Error {
-	p, maxFloor := req.GetPlace().GetPlacement(), uint64(locktable.FirstToken(locktable.MaxEpoch))
+	p, maxFloor := req.GetPlace().GetPlacement(), uint64(lockcmd.FirstToken(lockcmd.MaxEpoch))
 	floor := max(req.GetPlace().GetTokenFloor(), req.GetReconcile().GetTokenFloor(), req.GetCopy().GetTokenFloor())
 	switch id := req.GetDirectory().GetClusterId(); {
 	case id == "" || len(id) > maxNodeIDBytes:
 		return apierror.Invalid("directory.cluster_id", "missing or too long", fmt.Sprintf("1 to %d bytes", maxNodeIDBytes))
-	case floor > maxFloor && !locktable.IsV0Token(floor):
+	case floor > maxFloor && !lockcmd.IsV0Token(floor):
 		return apierror.Invalid("token_floor", "too large", fmt.Sprintf("at most %d", maxFloor))
 	case req.GetStore() != nil:
 		return checkExportPage(req.GetStore())

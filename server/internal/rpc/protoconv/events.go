@@ -5,18 +5,19 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // SessionState returns the STATE message of a session's event stream, or nil if the session is not
 // open.
-func SessionState(t *locktable.Table, id locktable.SessionID) *v1.EventsResponse {
+func SessionState(t *locktable.Table, id lockcmd.SessionID) *v1.EventsResponse {
 	session, found := t.Session(id)
 	if !found {
 		return nil
 	}
 	return &v1.EventsResponse{
 		Kind:      v1.SessionEventKind_SESSION_EVENT_KIND_STATE,
-		Deadlines: toDeadlines(locktable.Deadlines{Session: session.Deadline}),
+		Deadlines: toDeadlines(lockcmd.Deadlines{Session: session.Deadline}),
 		Stamp:     TableStamp(t),
 	}
 }
@@ -39,15 +40,15 @@ func SessionEvent(item *watch.Item) *v1.EventsResponse {
 	}
 }
 
-func sessionEventKind(e *locktable.Event) v1.SessionEventKind {
+func sessionEventKind(e *lockcmd.Event) v1.SessionEventKind {
 	switch e.Kind {
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		return v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME
-	case locktable.EventSessionEnded:
+	case lockcmd.EventSessionEnded:
 		return v1.SessionEventKind_SESSION_EVENT_KIND_ENDED
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		return v1.SessionEventKind_SESSION_EVENT_KIND_LOST
-	case locktable.EventReleaseRequested:
+	case lockcmd.EventReleaseRequested:
 		return v1.SessionEventKind_SESSION_EVENT_KIND_RELEASE_REQUESTED
 	}
 	return v1.SessionEventKind_SESSION_EVENT_KIND_UNSPECIFIED
@@ -87,40 +88,40 @@ func LockEvent(item *watch.Item) *v1.WatchLocksResponse {
 	}
 }
 
-func lockEventKind(e *locktable.Event) v1.LockEventKind {
+func lockEventKind(e *lockcmd.Event) v1.LockEventKind {
 	switch e.Kind {
-	case locktable.EventQueued:
+	case lockcmd.EventQueued:
 		return v1.LockEventKind_LOCK_EVENT_KIND_QUEUED
-	case locktable.EventGranted:
+	case lockcmd.EventGranted:
 		return v1.LockEventKind_LOCK_EVENT_KIND_GRANTED
-	case locktable.EventConverted:
+	case lockcmd.EventConverted:
 		return v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED
-	case locktable.EventDeadlock:
+	case lockcmd.EventDeadlock:
 		return v1.LockEventKind_LOCK_EVENT_KIND_DEADLOCK
-	case locktable.EventReleaseRequested:
+	case lockcmd.EventReleaseRequested:
 		return v1.LockEventKind_LOCK_EVENT_KIND_RELEASE_REQUESTED
-	case locktable.EventOutcome:
+	case lockcmd.EventOutcome:
 		switch {
-		case e.Outcome == locktable.Revoked:
+		case e.Outcome == lockcmd.Revoked:
 			return v1.LockEventKind_LOCK_EVENT_KIND_REVOKED
-		case e.Outcome != locktable.Granted:
+		case e.Outcome != lockcmd.Granted:
 			return v1.LockEventKind_LOCK_EVENT_KIND_CANCELLED
 		case e.Converts != 0:
 			return v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED
 		}
 		return v1.LockEventKind_LOCK_EVENT_KIND_GRANTED
-	case locktable.EventGrantEnded:
+	case lockcmd.EventGrantEnded:
 		return grantEndKind(e.Ended)
 	}
 	return v1.LockEventKind_LOCK_EVENT_KIND_UNSPECIFIED
 }
 
 // grantEndKind classifies the end of a grant as a release, a revocation or an expiry.
-func grantEndKind(reason locktable.EndReason) v1.LockEventKind {
+func grantEndKind(reason lockcmd.EndReason) v1.LockEventKind {
 	switch reason {
-	case locktable.Released, locktable.Closed:
+	case lockcmd.Released, lockcmd.Closed:
 		return v1.LockEventKind_LOCK_EVENT_KIND_RELEASED
-	case locktable.RevokedByOperator, locktable.VictimReleased, locktable.Restored, locktable.Moved:
+	case lockcmd.RevokedByOperator, lockcmd.VictimReleased, lockcmd.Restored, lockcmd.Moved:
 		return v1.LockEventKind_LOCK_EVENT_KIND_REVOKED
 	}
 	return v1.LockEventKind_LOCK_EVENT_KIND_EXPIRED

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
-// Limits on request fields (HF-12). Limits that depend on state are in locktable.Limits.
+// Limits on request fields (HF-12). Limits that depend on state are in lockcmd.Limits.
 const (
 	maxClaims         = 64
 	maxParents        = 256

@@ -5,7 +5,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/lockorder"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // InversionReport converts a report of package lockorder.
@@ -22,7 +22,7 @@ func InversionReport(r lockorder.Report) *v1.ListInversionsResponse {
 
 func lockDependencies(all []*lockorder.Dependency) (out []*v1.LockDependency) {
 	for _, d := range all {
-		pair := toClaims([]locktable.Claim{d.Held, d.Requested})
+		pair := toClaims([]lockcmd.Claim{d.Held, d.Requested})
 		out = append(out, &v1.LockDependency{
 			HeldClass: d.HeldClass, RequestedClass: d.RequestedClass, Held: pair[0], Requested: pair[1],
 			Principal: d.Principal, SessionMetadata: d.SessionMetadata,

@@ -8,18 +8,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // OperationCommand validates an operation that was sent outside a batch and returns its command.
-func OperationCommand(op *v1.Operation, sender Sender) (locktable.Command, *v1.Error) {
+func OperationCommand(op *v1.Operation, sender Sender) (lockcmd.Command, *v1.Error) {
 	builder := commandBuilder{base: sender.caller()}
 	return builder.build(0, op)
 }
 
 // batchCommands returns one command for each operation of an Execute request, in order.
-func batchCommands(req *v1.ExecuteRequest, sender Sender) ([]locktable.Command, *v1.Error) {
+func batchCommands(req *v1.ExecuteRequest, sender Sender) ([]lockcmd.Command, *v1.Error) {
 	if err := CheckSessionID(req.GetSessionId()); err != nil {
 		return nil, err
 	}
@@ -35,15 +35,15 @@ func batchCommands(req *v1.ExecuteRequest, sender Sender) ([]locktable.Command, 
 			fmt.Sprintf("at most %d bytes (%d KiB)", maxExecuteBytes, maxExecuteBytes>>10))
 	}
 	base := sender.caller()
-	base.Session, base.Acked = locktable.SessionID(req.GetSessionId()), req.GetAcked()
+	base.Session, base.Acked = lockcmd.SessionID(req.GetSessionId()), req.GetAcked()
 	acquires, releases := countOperations(operations)
 	builder := commandBuilder{
 		base:     base,
 		inBatch:  true,
 		acquires: make([]acquireCommandStorage, acquires),
-		releases: make([]locktable.Release, releases),
+		releases: make([]lockcmd.Release, releases),
 	}
-	commands := make([]locktable.Command, len(operations))
+	commands := make([]lockcmd.Command, len(operations))
 	for i, op := range operations {
 		command, err := builder.build(i, op)
 		if err != nil {
@@ -80,20 +80,20 @@ func allocate[T any](free *[]T) *T {
 
 // commandBuilder converts the operations of one request to commands.
 type commandBuilder struct {
-	base     locktable.Caller // fields shared by all operations of the request
+	base     lockcmd.Caller // fields shared by all operations of the request
 	inBatch  bool
 	acquires []acquireCommandStorage
-	releases []locktable.Release
+	releases []lockcmd.Release
 }
 
 // acquireCommandStorage lets the common single-claim acquire share an allocation with its claim.
 type acquireCommandStorage struct {
-	command locktable.Acquire
-	claim   [1]locktable.Claim
+	command lockcmd.Acquire
+	claim   [1]lockcmd.Claim
 }
 
 // build converts the operation at the given position in the request.
-func (b *commandBuilder) build(index int, op *v1.Operation) (locktable.Command, *v1.Error) {
+func (b *commandBuilder) build(index int, op *v1.Operation) (lockcmd.Command, *v1.Error) {
 	path := func(operation string) fieldPath {
 		if !b.inBatch {
 			return fieldPath{}
@@ -125,11 +125,11 @@ type operationRequest interface {
 }
 
 // caller returns the Caller of a command. In a batch, session_id and acked come from the batch.
-func (b *commandBuilder) caller(path fieldPath, req operationRequest) (locktable.Caller, *v1.Error) {
+func (b *commandBuilder) caller(path fieldPath, req operationRequest) (lockcmd.Caller, *v1.Error) {
 	caller := b.base
 	caller.Request = req.GetRequestId()
 	if !b.inBatch {
-		caller.Session, caller.Acked = locktable.SessionID(req.GetSessionId()), req.GetAcked()
+		caller.Session, caller.Acked = lockcmd.SessionID(req.GetSessionId()), req.GetAcked()
 		return caller, nil
 	}
 	const problem = "must be set on the batch, not on an operation"
@@ -139,7 +139,7 @@ func (b *commandBuilder) caller(path fieldPath, req operationRequest) (locktable
 	)
 }
 
-func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (locktable.Command, *v1.Error) {
+func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockcmd.Command, *v1.Error) {
 	caller, err := b.caller(path, req)
 	if err != nil {
 		return nil, err
@@ -175,13 +175,13 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockta
 	if c.Enclosing, err = path.parseGrantRefs("enclosing", req.GetEnclosing(), len(c.Parents)); err != nil {
 		return nil, err
 	}
-	if size := locktable.RequestSize(c.Claims, c.Listed()); size > locktable.MaxRequestSize {
+	if size := lockcmd.RequestSize(c.Claims, c.Listed()); size > lockcmd.MaxRequestSize {
 		field := "parents"
 		if len(c.Enclosing) > len(c.Parents) {
 			field = "enclosing"
 		}
 		return nil, path.invalid(field, fmt.Sprintf("the segments of all names, times one more than the parents and enclosing grants, are %d", size),
-			fmt.Sprintf("at most %d", locktable.MaxRequestSize))
+			fmt.Sprintf("at most %d", lockcmd.MaxRequestSize))
 	}
 	if c.LockDelay, err = path.parseDuration("lock_delay", req.GetLockDelay(), 0); err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockta
 
 // parseGrantRefs validates and converts the parents or the enclosing grants of a request, which share a
 // limit (HF-5.4, HF-5.5). listed is the number that the request has in its other list.
-func (p fieldPath) parseGrantRefs(field string, refs []*v1.GrantRef, listed int) (parents []locktable.GrantRef, err *v1.Error) {
+func (p fieldPath) parseGrantRefs(field string, refs []*v1.GrantRef, listed int) (parents []lockcmd.GrantRef, err *v1.Error) {
 	if n := listed + len(refs); n > maxParents {
 		return nil, p.invalid(field, fmt.Sprintf("%d parents and enclosing grants", n), fmt.Sprintf("at most %d", maxParents))
 	}
@@ -212,8 +212,8 @@ func (p fieldPath) parseGrantRefs(field string, refs []*v1.GrantRef, listed int)
 		if ref.GetGrantId() < 1 {
 			return nil, p.invalid(fmt.Sprintf("%s[%d].grant_id", field, i), strconv.FormatInt(ref.GetGrantId(), 10), "at least 1")
 		}
-		parents = append(parents, locktable.GrantRef{
-			Grant: locktable.GrantID(ref.GetGrantId()), Session: locktable.SessionID(ref.GetSessionId()),
+		parents = append(parents, lockcmd.GrantRef{
+			Grant: lockcmd.GrantID(ref.GetGrantId()), Session: lockcmd.SessionID(ref.GetSessionId()),
 		})
 	}
 	return parents, nil
@@ -221,7 +221,7 @@ func (p fieldPath) parseGrantRefs(field string, refs []*v1.GrantRef, listed int)
 
 // parseImplicitSession copies the fields that describe an implicit session to c (HF-4.12). An
 // acquire in an existing session must omit them.
-func (p fieldPath) parseImplicitSession(req *v1.AcquireRequest, c *locktable.Acquire) *v1.Error {
+func (p fieldPath) parseImplicitSession(req *v1.AcquireRequest, c *lockcmd.Acquire) *v1.Error {
 	if c.Session != 0 {
 		const problem = "cannot be combined with session_id"
 		return cmp.Or(
@@ -249,7 +249,7 @@ func (p fieldPath) parseImplicitSession(req *v1.AcquireRequest, c *locktable.Acq
 
 // parseClaims returns the claims of an acquire, which has either name and mode or a list of claims.
 // A result of length one is stored in single.
-func (p fieldPath) parseClaims(req *v1.AcquireRequest, single *[1]locktable.Claim) ([]locktable.Claim, *v1.Error) {
+func (p fieldPath) parseClaims(req *v1.AcquireRequest, single *[1]lockcmd.Claim) ([]lockcmd.Claim, *v1.Error) {
 	if len(req.GetClaims()) == 0 {
 		if req.GetName() == "" {
 			return nil, apierror.ForField(apierror.InvalidName, p.join("name"), "missing", "set name or claims")
@@ -269,7 +269,7 @@ func (p fieldPath) parseClaims(req *v1.AcquireRequest, single *[1]locktable.Clai
 	}
 	claims := single[:]
 	if len(req.GetClaims()) > 1 {
-		claims = make([]locktable.Claim, len(req.GetClaims()))
+		claims = make([]lockcmd.Claim, len(req.GetClaims()))
 	}
 	for i, claim := range req.GetClaims() {
 		path := p
@@ -287,7 +287,7 @@ func (p fieldPath) parseClaims(req *v1.AcquireRequest, single *[1]locktable.Clai
 }
 
 // checkHolder validates the fields that identify the holder of a grant (HF-5.3).
-func (p fieldPath) checkHolder(session locktable.SessionID, namespace string) *v1.Error {
+func (p fieldPath) checkHolder(session lockcmd.SessionID, namespace string) *v1.Error {
 	if p.inBatch() {
 		return p.forbid("namespace", namespace != "", "not allowed in a batch")
 	}
@@ -298,20 +298,20 @@ func (p fieldPath) checkHolder(session locktable.SessionID, namespace string) *v
 	return checkNamespace(namespace)
 }
 
-func (b *commandBuilder) release(path fieldPath, req *v1.ReleaseRequest) (locktable.Command, *v1.Error) {
+func (b *commandBuilder) release(path fieldPath, req *v1.ReleaseRequest) (lockcmd.Command, *v1.Error) {
 	caller, err := b.caller(path, req)
 	c := allocate(&b.releases)
 	c.WaiveMinHold = req.GetWaiveMinHold()
-	c.Caller, c.Grant, c.Namespace = caller, locktable.GrantID(req.GetGrantId()), req.GetNamespace()
+	c.Caller, c.Grant, c.Namespace = caller, lockcmd.GrantID(req.GetGrantId()), req.GetNamespace()
 	return c, cmp.Or(err, path.checkGrantID(req.GetGrantId()), path.checkHolder(caller.Session, req.GetNamespace()))
 }
 
-func (b *commandBuilder) renew(path fieldPath, req *v1.RenewRequest) (locktable.Command, *v1.Error) {
+func (b *commandBuilder) renew(path fieldPath, req *v1.RenewRequest) (lockcmd.Command, *v1.Error) {
 	caller, err := b.caller(path, req)
 	lease, leaseErr := path.parseDuration("lease", req.GetLease(), 0)
 	minHold, minHoldErr := path.parseDuration("min_hold", req.GetMinHold(), 0)
-	c := &locktable.Renew{
-		Caller: caller, Grant: locktable.GrantID(req.GetGrantId()), Namespace: req.GetNamespace(), Lease: lease, MinHold: minHold,
+	c := &lockcmd.Renew{
+		Caller: caller, Grant: lockcmd.GrantID(req.GetGrantId()), Namespace: req.GetNamespace(), Lease: lease, MinHold: minHold,
 		ShortenAfter: req.GetShortenAfter(),
 	}
 	if err == nil && c.ShortenAfter != 0 && (lease != 0 || minHold != 0) {
@@ -320,7 +320,7 @@ func (b *commandBuilder) renew(path fieldPath, req *v1.RenewRequest) (locktable.
 	return c, cmp.Or(err, path.checkGrantID(req.GetGrantId()), path.checkHolder(caller.Session, req.GetNamespace()), leaseErr, minHoldErr)
 }
 
-func (b *commandBuilder) convert(path fieldPath, req *v1.ConvertRequest) (locktable.Command, *v1.Error) {
+func (b *commandBuilder) convert(path fieldPath, req *v1.ConvertRequest) (lockcmd.Command, *v1.Error) {
 	caller, err := b.caller(path, req)
 	if err := cmp.Or(
 		err,
@@ -330,9 +330,9 @@ func (b *commandBuilder) convert(path fieldPath, req *v1.ConvertRequest) (lockta
 	); err != nil {
 		return nil, err
 	}
-	c := &locktable.Convert{
+	c := &lockcmd.Convert{
 		Caller:    caller,
-		Grant:     locktable.GrantID(req.GetGrantId()),
+		Grant:     lockcmd.GrantID(req.GetGrantId()),
 		Name:      req.GetName(),
 		Namespace: req.GetNamespace(),
 		Priority:  req.GetPriority(),
@@ -359,18 +359,18 @@ func (b *commandBuilder) convert(path fieldPath, req *v1.ConvertRequest) (lockta
 
 // parseTargetMode returns the mode to convert to, or None to drop the claim. Unlike an acquire, a
 // conversion has no default mode, so that an omitted field cannot upgrade a lock by accident.
-func (p fieldPath) parseTargetMode(req *v1.ConvertRequest) (locktable.Mode, *v1.Error) {
+func (p fieldPath) parseTargetMode(req *v1.ConvertRequest) (lockcmd.Mode, *v1.Error) {
 	hasMode := req.GetMode() != v1.Mode_MODE_UNSPECIFIED
 	if req.GetDrop() {
-		return locktable.None, p.forbid("mode", hasMode, "cannot be combined with drop")
+		return lockcmd.None, p.forbid("mode", hasMode, "cannot be combined with drop")
 	}
 	if !hasMode {
-		return locktable.None, apierror.ForField(apierror.InvalidMode, p.join("mode"), "missing", "set mode or drop")
+		return lockcmd.None, apierror.ForField(apierror.InvalidMode, p.join("mode"), "missing", "set mode or drop")
 	}
 	return p.parseMode(req.GetMode())
 }
 
-func (b *commandBuilder) cancel(path fieldPath, req *v1.CancelRequest) (locktable.Command, *v1.Error) {
+func (b *commandBuilder) cancel(path fieldPath, req *v1.CancelRequest) (lockcmd.Command, *v1.Error) {
 	caller, err := b.caller(path, req)
 	if err := cmp.Or(err, CheckSessionID(uint64(caller.Session))); err != nil {
 		return nil, err
@@ -378,5 +378,5 @@ func (b *commandBuilder) cancel(path fieldPath, req *v1.CancelRequest) (locktabl
 	if caller.Request == 0 {
 		return nil, path.invalid("request_id", "missing", "at least 1")
 	}
-	return &locktable.Cancel{Caller: caller}, nil
+	return &lockcmd.Cancel{Caller: caller}, nil
 }

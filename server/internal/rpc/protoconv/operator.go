@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -17,27 +18,27 @@ import (
 // maxReasonBytes limits the reason of a freeze or release request, which many responses repeat.
 const maxReasonBytes = 1 << 10
 
-func requestReleaseCommand(req *v1.RequestReleaseRequest, sender Sender) (locktable.Command, *v1.Error) {
+func requestReleaseCommand(req *v1.RequestReleaseRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	var root fieldPath
 	revokeAfter, err := root.parseDuration("revoke_after", req.GetRevokeAfter(), 0)
-	command := &locktable.RequestRelease{
+	command := &lockcmd.RequestRelease{
 		Principal: sender.Principal, Groups: sender.Groups,
-		Grant: locktable.GrantID(req.GetGrantId()), Session: locktable.SessionID(req.GetSessionId()),
+		Grant: lockcmd.GrantID(req.GetGrantId()), Session: lockcmd.SessionID(req.GetSessionId()),
 		Namespace: req.GetNamespace(), Reason: req.GetReason(), RevokeAfter: revokeAfter,
 	}
 	return command, cmp.Or(root.checkGrantID(req.GetGrantId()), CheckSessionID(req.GetSessionId()),
 		checkNamespace(req.GetNamespace()), root.checkString("reason", req.GetReason(), maxReasonBytes), err)
 }
 
-func clearTombstoneCommand(req *v1.ClearTombstoneRequest, sender Sender) (locktable.Command, *v1.Error) {
+func clearTombstoneCommand(req *v1.ClearTombstoneRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	namespace, err := ParseNamespace(req.GetNamespace())
-	command := &locktable.ClearTombstone{
-		Principal: sender.Principal, Groups: sender.Groups, Grant: locktable.GrantID(req.GetGrantId()), Namespace: namespace, Name: req.GetName(),
+	command := &lockcmd.ClearTombstone{
+		Principal: sender.Principal, Groups: sender.Groups, Grant: lockcmd.GrantID(req.GetGrantId()), Namespace: namespace, Name: req.GetName(),
 	}
 	return command, cmp.Or(fieldPath{}.checkGrantID(req.GetGrantId()), CheckName(req.GetName()), err)
 }
 
-func freezeCommand(req *v1.FreezeRequest, sender Sender) (locktable.Command, *v1.Error) {
+func freezeCommand(req *v1.FreezeRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	if req.GetReason() == "" { // this also keeps an empty request from freezing the default namespace
 		return nil, apierror.Invalid("reason", "missing", fmt.Sprintf("1 to %d bytes", maxReasonBytes))
 	}
@@ -49,27 +50,27 @@ func freezeCommand(req *v1.FreezeRequest, sender Sender) (locktable.Command, *v1
 		return nil, apierror.Invalid("prefix", fmt.Sprintf("%q %v", apierror.Truncate(req.GetPrefix()), err), "")
 	}
 	namespace, err := ParseNamespace(req.GetNamespace())
-	command := &locktable.Freeze{
+	command := &lockcmd.Freeze{
 		Principal: sender.Principal, Groups: sender.Groups, Namespace: namespace, Prefix: req.GetPrefix(), Reason: req.GetReason(),
 	}
 	return command, cmp.Or(CheckPrefix(req.GetPrefix()), err, fieldPath{}.checkString("reason", req.GetReason(), maxReasonBytes))
 }
 
-func thawCommand(req *v1.ThawRequest, sender Sender) (locktable.Command, *v1.Error) {
+func thawCommand(req *v1.ThawRequest, sender Sender) (lockcmd.Command, *v1.Error) {
 	namespace, err := ParseNamespace(req.GetNamespace())
-	command := &locktable.Thaw{Principal: sender.Principal, Groups: sender.Groups, Namespace: namespace, Prefix: req.GetPrefix()}
+	command := &lockcmd.Thaw{Principal: sender.Principal, Groups: sender.Groups, Namespace: namespace, Prefix: req.GetPrefix()}
 	return command, cmp.Or(CheckPrefix(req.GetPrefix()), err)
 }
 
 // Freeze converts a freeze that was read at cluster time now. It returns nil for nil.
-func Freeze(f *locktable.FreezeView, now locktable.Millis) *v1.Freeze {
+func Freeze(f *locktable.FreezeView, now lockcmd.Millis) *v1.Freeze {
 	if f == nil {
 		return nil
 	}
 	return &v1.Freeze{Prefix: f.Prefix, Reason: f.Reason, Principal: f.Principal, Age: toDuration(now - f.Since)}
 }
 
-func toReleaseNotice(n *locktable.ReleaseNotice) *v1.ReleaseNotice {
+func toReleaseNotice(n *lockcmd.ReleaseNotice) *v1.ReleaseNotice {
 	switch {
 	case n == nil:
 		return nil
@@ -80,7 +81,7 @@ func toReleaseNotice(n *locktable.ReleaseNotice) *v1.ReleaseNotice {
 }
 
 // PendingReleaseRequest returns the message with which a new event stream repeats a release request.
-func PendingReleaseRequest(g *locktable.GrantInfo, stamp *v1.Stamp) *v1.EventsResponse {
+func PendingReleaseRequest(g *lockcmd.GrantInfo, stamp *v1.Stamp) *v1.EventsResponse {
 	return &v1.EventsResponse{
 		Kind: v1.SessionEventKind_SESSION_EVENT_KIND_RELEASE_REQUESTED, Grant: toGrant(g), Detail: activity.NoticeReason(g.Notice), Stamp: stamp,
 	}
@@ -92,7 +93,7 @@ func notFrozenError() *v1.Error {
 	return detail
 }
 
-func noSuchTombstoneError(grant locktable.GrantID) *v1.Error {
+func noSuchTombstoneError(grant lockcmd.GrantID) *v1.Error {
 	detail := apierror.Invalid("grant_id", fmt.Sprintf("grant %d has no tombstone on this name", grant), "")
 	detail.Hint = "it may have expired; `holdfast get NAME` lists the minimum holds and lock delays"
 	return detail
@@ -100,7 +101,7 @@ func noSuchTombstoneError(grant locktable.GrantID) *v1.Error {
 
 func tooManyFreezesError(a Applied) *v1.Error {
 	scope := "the namespace"
-	if a.Limit >= locktable.MaxFreezes {
+	if a.Limit >= lockcmd.MaxFreezes {
 		scope = "the cluster"
 	}
 	detail := withLimit(apierror.New(apierror.QuotaExceeded, scope, a.Limit, "freezes"), a, scope, "freezes")

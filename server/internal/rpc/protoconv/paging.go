@@ -9,7 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -64,14 +65,14 @@ func SessionPageToken(last uint64) string {
 // ParseLockPageToken returns the lock name after which a page starts, or "" for the first page.
 func ParseLockPageToken(token string) (string, *v1.Error) {
 	last, err := decodePageToken(lockTokenPrefix, token)
-	if last != "" && locktable.ValidateName(last) != nil {
+	if last != "" && lockname.Validate(last) != nil {
 		return "", invalidPageToken()
 	}
 	return last, err
 }
 
 // ParseSessionPageToken returns the session ID after which a page starts, or 0 for the first page.
-func ParseSessionPageToken(token string) (locktable.SessionID, *v1.Error) {
+func ParseSessionPageToken(token string) (lockcmd.SessionID, *v1.Error) {
 	last, err := decodePageToken(sessionTokenPrefix, token)
 	if err != nil || last == "" {
 		return 0, err
@@ -80,7 +81,7 @@ func ParseSessionPageToken(token string) (locktable.SessionID, *v1.Error) {
 	if parseErr != nil {
 		return 0, invalidPageToken()
 	}
-	return locktable.SessionID(id), nil
+	return lockcmd.SessionID(id), nil
 }
 
 func encodePageToken(prefix, last string) string {

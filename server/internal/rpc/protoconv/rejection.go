@@ -7,6 +7,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -29,22 +30,22 @@ func rejectionError(a Applied) *v1.Error {
 // revokeHint returns the hint for a revocation whose target does not exist, or "". The usual hints
 // for these errors address the holder.
 func revokeHint(a Applied) string {
-	if a.Rejection != locktable.NotHolder && a.Rejection != locktable.SessionExpired && a.Rejection != locktable.SessionNotFound {
+	if a.Rejection != lockcmd.NotHolder && a.Rejection != lockcmd.SessionExpired && a.Rejection != lockcmd.SessionNotFound {
 		return ""
 	}
 	switch a.Command.(type) { //nolint:gochecksumtype // only revocations have this hint
-	case *locktable.RevokeGrant, *locktable.RequestRelease:
+	case *lockcmd.RevokeGrant, *lockcmd.RequestRelease:
 		return "nothing was revoked; check the ID and the namespace: `holdfast get NAME` lists the current grants"
-	case *locktable.RevokeSession:
+	case *lockcmd.RevokeSession:
 		return "nothing was revoked; check the ID and the namespace: `holdfast sessions` lists the open sessions"
 	}
 	return ""
 }
 
-func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
+func describeRejection(subject lockcmd.Subject, a Applied) *v1.Error {
 	//exhaustive:enforce
 	switch a.Rejection {
-	case locktable.SessionExpired:
+	case lockcmd.SessionExpired:
 		detail := apierror.New(apierror.SessionExpired, subject.Session, describeEnd(a.Ended, a.Detail))
 		if subject.Grant != 0 {
 			detail.Hint = "the grant ended with its session; acquire the lock again"
@@ -53,17 +54,17 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 			detail.Hint = newNonceHint
 		}
 		return detail
-	case locktable.SessionNotFound:
+	case lockcmd.SessionNotFound:
 		detail := apierror.New(apierror.SessionNotFound, subject.Session)
 		if subject.Grant != 0 {
 			detail.Hint = "check the session ID and the namespace; if they are correct, the grant has ended"
 		}
 		return withNamespace(subject, detail)
-	case locktable.NotHolder:
+	case lockcmd.NotHolder:
 		return withNamespace(subject, notHolderError(subject))
-	case locktable.StaleRequest:
+	case lockcmd.StaleRequest:
 		return apierror.New(apierror.StaleRequest, subject.Request, a.Floor)
-	case locktable.RequestIDReused:
+	case lockcmd.RequestIDReused:
 		detail := apierror.New(apierror.RequestIDReused, subject.Request, subject.Session)
 		if subject.Nonce != "" {
 			detail.Message = fmt.Sprintf("nonce %q was used before for a different request", subject.Nonce)
@@ -73,69 +74,69 @@ func describeRejection(subject locktable.Subject, a Applied) *v1.Error {
 			detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
 		}
 		return detail
-	case locktable.PolicyViolated, locktable.LockOrderViolated, locktable.DeclarationViolated, locktable.DeclarationLimit, locktable.SelfDeadlock:
+	case lockcmd.PolicyViolated, lockcmd.LockOrderViolated, lockcmd.DeclarationViolated, lockcmd.DeclarationLimit, lockcmd.SelfDeadlock:
 		return causeError(a.Cause)
-	case locktable.ConversionWaiting:
+	case lockcmd.ConversionWaiting:
 		return apierror.New(apierror.ConversionWaiting, subject.Grant)
-	case locktable.LastClaim:
+	case lockcmd.LastClaim:
 		return apierror.Invalid("name", fmt.Sprintf("%s is the only claim of grant %d", subject.Name, subject.Grant),
 			"release the grant instead")
-	case locktable.NoSuchClaim:
+	case lockcmd.NoSuchClaim:
 		if subject.Name == "" {
 			return apierror.Invalid("name", fmt.Sprintf("grant %d has several claims", subject.Grant), "set name to select one")
 		}
 		return apierror.Invalid("name", fmt.Sprintf("%s is not claimed by grant %d", subject.Name, subject.Grant), "")
-	case locktable.PermitsMismatch:
+	case lockcmd.PermitsMismatch:
 		return permitsMismatchError(a)
-	case locktable.ConvertsPermits:
+	case lockcmd.ConvertsPermits:
 		return apierror.Invalid("mode", "a claim for permits cannot be converted", "drop the claim or release the grant")
-	case locktable.QueueFull:
+	case lockcmd.QueueFull:
 		detail := apierror.New(apierror.QueueFull, a.Name, a.Limit)
 		return withLimit(detail, a, "a requested lock", "waiters")
-	case locktable.QueueTooLarge:
+	case lockcmd.QueueTooLarge:
 		return queueTooLargeError(a.Namespace)
-	case locktable.Throttled:
+	case lockcmd.Throttled:
 		return throttledError()
-	case locktable.QuotaExceeded:
+	case lockcmd.QuotaExceeded:
 		return quotaError(a)
-	case locktable.PermissionDenied:
+	case lockcmd.PermissionDenied:
 		return apierror.New(apierror.PermissionDenied, ForeignSessionMessage(subject.Session))
-	case locktable.InvalidEpoch:
-		return apierror.Invalid("epoch", "must be greater than the current epoch", fmt.Sprintf("from 1 to %d", uint32(locktable.MaxEpoch)))
-	case locktable.InvalidVersion:
+	case lockcmd.InvalidEpoch:
+		return apierror.Invalid("epoch", "must be greater than the current epoch", fmt.Sprintf("from 1 to %d", uint32(lockcmd.MaxEpoch)))
+	case lockcmd.InvalidVersion:
 		detail := apierror.Invalid("version", "unsupported semantics version", "")
 		detail.Hint = "the request had no effect; it works once every member has been upgraded and is reachable"
 		return detail
-	case locktable.AccessDenied:
+	case lockcmd.AccessDenied:
 		return accessDeniedError(a)
-	case locktable.NotFrozen:
+	case lockcmd.NotFrozen:
 		return notFrozenError()
-	case locktable.NoSuchTombstone:
+	case lockcmd.NoSuchTombstone:
 		return noSuchTombstoneError(subject.Grant)
-	case locktable.InvalidPolicy:
+	case lockcmd.InvalidPolicy:
 		return apierror.Invalid("policy", a.Err.Error(), "")
-	case locktable.RevisionMismatch:
+	case lockcmd.RevisionMismatch:
 		return revisionMismatchError(a.Revision)
-	case locktable.TokenExists:
+	case lockcmd.TokenExists:
 		return apierror.Invalid("id", "another token has this ID", "")
-	case locktable.TokenNotFound:
+	case lockcmd.TokenNotFound:
 		return tokenNotFoundError()
-	case locktable.TooManyTokens:
+	case lockcmd.TooManyTokens:
 		return tooManyTokensError(a)
-	case locktable.NotServed:
+	case lockcmd.NotServed:
 		return apierror.NotServed(a.Namespace)
-	case locktable.NoRejection, locktable.WrongIncarnation, locktable.PlacementRefused: // not results of a client's command
+	case lockcmd.NoRejection, lockcmd.WrongIncarnation, lockcmd.PlacementRefused: // not results of a client's command
 	}
 	return apierror.Unsupported("rejection", a.Rejection)
 }
 
 // ForeignSessionMessage explains why a caller may not use a session. It does not name the owner.
-func ForeignSessionMessage(id locktable.SessionID) string {
+func ForeignSessionMessage(id lockcmd.SessionID) string {
 	return fmt.Sprintf("session %d belongs to another principal", id)
 }
 
 // notHolderError reports a grant that is not held. The session is 0 only for a revocation.
-func notHolderError(subject locktable.Subject) *v1.Error {
+func notHolderError(subject lockcmd.Subject) *v1.Error {
 	holder := "any session"
 	if subject.Session != 0 {
 		holder = fmt.Sprintf("session %d", subject.Session)
@@ -144,7 +145,7 @@ func notHolderError(subject locktable.Subject) *v1.Error {
 }
 
 // withNamespace appends the namespace that the command expected, if any, to the error message.
-func withNamespace(subject locktable.Subject, detail *v1.Error) *v1.Error {
+func withNamespace(subject lockcmd.Subject, detail *v1.Error) *v1.Error {
 	if subject.Namespace != "" {
 		detail.Message += " in namespace " + subject.Namespace
 	}
@@ -166,7 +167,7 @@ func withLimit(detail *v1.Error, a Applied, scope, resource string) *v1.Error {
 func queueTooLargeError(namespace string) *v1.Error {
 	detail := apierror.New(apierror.QueueFull, "", 0)
 	detail.Message = "the caller has used its share of the wait queue of namespace " + namespace
-	detail.Limit = fmt.Sprintf("a total size of at most %d, or less while other principals are waiting", locktable.DefaultTuning.QueueSize)
+	detail.Limit = fmt.Sprintf("a total size of at most %d, or less while other principals are waiting", lockcmd.DefaultTuning.QueueSize)
 	detail.Hint = "wait for fewer locks at a time, or spread them over several namespaces; " +
 		"the size of a waiter is 4, plus the segments of its names times one more than its parents and enclosing grants"
 	return detail
@@ -174,15 +175,15 @@ func queueTooLargeError(namespace string) *v1.Error {
 
 func throttledError() *v1.Error {
 	detail := apierror.New(apierror.RateLimited, "earlier requests have used up the work that the cluster performs at a time")
-	detail.Limit = fmt.Sprintf("at most %d steps per principal in a log entry, and twice that for all", locktable.DefaultTuning.Steps)
+	detail.Limit = fmt.Sprintf("at most %d steps per principal in a log entry, and twice that for all", lockcmd.DefaultTuning.Steps)
 	return detail
 }
 
 func quotaError(a Applied) *v1.Error {
-	if _, ok := a.Command.(*locktable.Freeze); ok {
+	if _, ok := a.Command.(*lockcmd.Freeze); ok {
 		return tooManyFreezesError(a)
 	}
-	if a.Quota.Resource != locktable.NoResource {
+	if a.Quota.Resource != lockcmd.NoResource {
 		return policyQuotaError(a)
 	}
 	scope, resource := "the principal", "sessions" // A command without a session was opening one.
@@ -193,7 +194,7 @@ func quotaError(a Applied) *v1.Error {
 	switch {
 	case a.First != 0:
 		detail.Hint += "; the cluster's memory may also have been full"
-	case a.Limit == 0: // See locktable.SetMemoryFull.
+	case a.Limit == 0: // See lockcmd.SetMemoryFull.
 		detail.Message = "cluster memory is full: not accepting new " + resource
 		detail.Limit = "the leader's memory limit"
 		detail.Hint = "release or revoke locks (`holdfast sessions` shows the grants per session), or give the nodes more memory"
@@ -203,9 +204,9 @@ func quotaError(a Applied) *v1.Error {
 
 // MissingSessionError returns the error for a session that is not open: SESSION_EXPIRED if the
 // table still records why it ended, and SESSION_NOT_FOUND otherwise.
-func MissingSessionError(t *locktable.Table, id locktable.SessionID) *v1.Error {
+func MissingSessionError(t *locktable.Table, id lockcmd.SessionID) *v1.Error {
 	reason, detail, known := t.SessionEnd(id)
-	if !known || reason == locktable.NotEnded {
+	if !known || reason == lockcmd.NotEnded {
 		return apierror.New(apierror.SessionNotFound, id)
 	}
 	err := apierror.New(apierror.SessionExpired, id, describeEnd(reason, detail))
@@ -213,21 +214,21 @@ func MissingSessionError(t *locktable.Table, id locktable.SessionID) *v1.Error {
 	return err
 }
 
-var endDescriptions = map[locktable.EndReason]string{
-	locktable.NotEnded:          "not ended",
-	locktable.Released:          "released",
-	locktable.Closed:            "closed",
-	locktable.Abandoned:         "abandoned by its client",
-	locktable.SessionTTLExpired: "session expired",
-	locktable.LeaseExpired:      "lease expired",
-	locktable.MaxHoldExpired:    "max hold time reached",
-	locktable.RevokedByOperator: "revoked",
-	locktable.VictimReleased:    "deadlock victim",
-	locktable.Restored:          "the cluster was restored",
-	locktable.Moved:             activity.MoveReason,
+var endDescriptions = map[lockcmd.EndReason]string{
+	lockcmd.NotEnded:          "not ended",
+	lockcmd.Released:          "released",
+	lockcmd.Closed:            "closed",
+	lockcmd.Abandoned:         "abandoned by its client",
+	lockcmd.SessionTTLExpired: "session expired",
+	lockcmd.LeaseExpired:      "lease expired",
+	lockcmd.MaxHoldExpired:    "max hold time reached",
+	lockcmd.RevokedByOperator: "revoked",
+	lockcmd.VictimReleased:    "deadlock victim",
+	lockcmd.Restored:          "the cluster was restored",
+	lockcmd.Moved:             activity.MoveReason,
 }
 
-func describeEnd(reason locktable.EndReason, detail string) string {
+func describeEnd(reason lockcmd.EndReason, detail string) string {
 	if detail == "" {
 		return endDescriptions[reason]
 	}

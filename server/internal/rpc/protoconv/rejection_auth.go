@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -22,23 +22,23 @@ func accessDeniedError(a Applied) *v1.Error {
 
 func deniedOperation(a Applied) string {
 	switch c := a.Command.(type) { //nolint:gochecksumtype // the other commands that can be denied are administrative
-	case *locktable.OpenSession, *locktable.Cancel:
+	case *lockcmd.OpenSession, *lockcmd.Cancel:
 		return "lock any name in namespace " + a.Namespace
-	case *locktable.Acquire, *locktable.Convert:
+	case *lockcmd.Acquire, *lockcmd.Convert:
 		return fmt.Sprintf("lock %s in namespace %s", cmp.Or(a.Name, "a requested name"), a.Namespace) // a replay has no name
-	case *locktable.Renew:
+	case *lockcmd.Renew:
 		return fmt.Sprintf("lengthen the minimum hold of grant %d, which requires the lock action on its names", c.Grant)
-	case *locktable.RevokeGrant:
+	case *lockcmd.RevokeGrant:
 		return fmt.Sprintf("revoke grant %d, or the grant does not exist", c.Grant)
-	case *locktable.RequestRelease:
+	case *lockcmd.RequestRelease:
 		return fmt.Sprintf("request the release of grant %d, or the grant does not exist", c.Grant)
-	case *locktable.ClearTombstone:
+	case *lockcmd.ClearTombstone:
 		return "clear this tombstone, which requires the revoke action on all of its names"
-	case *locktable.Freeze, *locktable.Thaw:
+	case *lockcmd.Freeze, *lockcmd.Thaw:
 		return c.Kind() + " this prefix, which requires the revoke action on it"
-	case *locktable.EndGrace:
+	case *lockcmd.EndGrace:
 		return "end the grace period, which requires the admin action"
-	case *locktable.RevokeSession:
+	case *lockcmd.RevokeSession:
 		return fmt.Sprintf("revoke session %d, or the session does not exist", c.Session)
 	}
 	return "change the policy or API tokens, which requires the admin action"
@@ -66,12 +66,12 @@ func tooManyTokensError(a Applied) *v1.Error {
 // policyQuotaError reports a limit of a namespace's or principal's quota (HF-16.1).
 func policyQuotaError(a Applied) *v1.Error {
 	q, name := a.Quota, a.Namespace
-	if q.Scope == locktable.PrincipalScope {
+	if q.Scope == lockcmd.PrincipalScope {
 		principal, _ := a.Command.Sender()
 		name = cmp.Or(principal, "(anonymous)")
 	}
 	detail := apierror.New(apierror.QuotaExceeded, fmt.Sprintf("%s %s", q.Scope, name), q.Max, q.Resource)
-	if q.Resource == locktable.ResourceMemory {
+	if q.Resource == lockcmd.ResourceMemory {
 		detail.Message = fmt.Sprintf("principal %s has reached its share of the cluster's memory", name)
 		detail.Limit = fmt.Sprintf("at most %d bytes at present", q.Max)
 		detail.Hint = "release locks, reuse sessions, or give the nodes more memory"

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -16,12 +17,12 @@ func TestPolicyQuotaError(t *testing.T) {
 		"namespace prod has reached the limit of 1100 bytes":         {Namespace: "*", MaxBytes: 1100},
 		"principal system:admin has reached the limit of 1200 bytes": {Principal: "*", MaxBytes: 1200},
 	} {
-		acquire := &locktable.Acquire{
-			Caller: locktable.Caller{Principal: principal, Session: 1, Request: 1}, Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}},
+		acquire := &lockcmd.Acquire{
+			Caller: lockcmd.Caller{Principal: principal, Session: 1, Request: 1}, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}},
 		}
-		results := locktable.New().Apply(locktable.Batch{Index: 1, Commands: []locktable.Command{
-			&locktable.SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{quota}}},
-			&locktable.OpenSession{Principal: principal, Namespace: "prod", TTL: 1000}, acquire, acquire,
+		results := locktable.New().Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{
+			&lockcmd.SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{quota}}},
+			&lockcmd.OpenSession{Principal: principal, Namespace: "prod", TTL: 1000}, acquire, acquire,
 		}}).Results
 		for _, r := range results[2:] {
 			err := rejectionError(Applied{Result: &r, Command: acquire})

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // A renewal of 10 bytes can have a result of 32 KiB, because results describe existing state. These
@@ -48,11 +48,11 @@ func newResultTrimmer(operations int) resultTrimmer {
 func (t *resultTrimmer) trim(a Applied) Applied {
 	claims := claimBytes(a.Grant.Claims)
 	switch c := a.Command.(type) { //nolint:gochecksumtype // other commands pay for their claims
-	case *locktable.Release:
+	case *lockcmd.Release:
 		claims = 0 // not part of the response
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		claims = max(claims-claimBytes(c.Claims), 0)
-	case *locktable.Convert:
+	case *lockcmd.Convert:
 		if t.conversions > 0 {
 			t.conversions -= claims
 			claims = 0
@@ -76,7 +76,7 @@ func (t *resultTrimmer) trim(a Applied) Applied {
 }
 
 // shortenNames returns a copy of a cause, from which an error gets its field and limit, with short names.
-func shortenNames(cause locktable.Cause) *locktable.Cause {
+func shortenNames(cause lockcmd.Cause) *lockcmd.Cause {
 	const maxBytes = 64
 	for i, name := range cause.Names {
 		if len(name) > maxBytes {
@@ -86,14 +86,14 @@ func shortenNames(cause locktable.Cause) *locktable.Cause {
 	return &cause
 }
 
-func claimBytes(claims []locktable.Claim) (size int) {
+func claimBytes(claims []lockcmd.Claim) (size int) {
 	for _, claim := range claims {
 		size += claimOverhead + len(claim.Name)
 	}
 	return size
 }
 
-func diagnosticBytes(r *locktable.Result) int {
+func diagnosticBytes(r *lockcmd.Result) int {
 	size := len(r.Detail)
 	if r.Cause != nil {
 		size += len(r.Cause.Names[0]) + len(r.Cause.Names[1])

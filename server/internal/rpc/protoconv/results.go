@@ -6,15 +6,15 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // Applied is a command together with the result of applying it.
 type Applied struct {
-	*locktable.Result
-	Command locktable.Command
-	Time    locktable.Millis // cluster time of the log entry that produced the result
+	*lockcmd.Result
+	Command lockcmd.Command
+	Time    lockcmd.Millis // cluster time of the log entry that produced the result
 }
 
 func (a Applied) stamp() *v1.Stamp { return toStamp(a.At, a.Time) }
@@ -26,7 +26,7 @@ func (a Applied) fillStamp(s *v1.Stamp) *v1.Stamp {
 }
 
 func (a Applied) sessionDeadlines() *v1.Deadlines {
-	return toDeadlines(locktable.Deadlines{Session: a.SessionDeadline})
+	return toDeadlines(lockcmd.Deadlines{Session: a.SessionDeadline})
 }
 
 // Reply builds the reply to a call. applied has one element for each of Commands(call).
@@ -87,13 +87,13 @@ func Reply(call *peerv1.Call, applied []Applied, cluster *v1.ClusterRef) *peerv1
 	case *peerv1.Call_SetPolicy:
 		reply.Reply = &peerv1.Reply_SetPolicy{SetPolicy: &v1.SetPolicyResponse{Revision: a.Revision}}
 	case *peerv1.Call_CreateToken:
-		reply.Reply = &peerv1.Reply_CreateToken{CreateToken: createdToken(a.Command.(*locktable.CreateToken))}
+		reply.Reply = &peerv1.Reply_CreateToken{CreateToken: createdToken(a.Command.(*lockcmd.CreateToken))}
 	case *peerv1.Call_RevokeToken:
 		reply.Reply = &peerv1.Reply_RevokeToken{RevokeToken: &v1.RevokeTokenResponse{}}
 	default:
 		return ErrorReply(apierror.Unsupported("call", fmt.Sprintf("%T", c)))
 	}
-	if a.Outcome == locktable.Rejected {
+	if a.Outcome == lockcmd.Rejected {
 		return ErrorReply(rejectionError(a))
 	}
 	return reply
@@ -158,19 +158,19 @@ type releaseResultStorage struct {
 }
 
 func (b *resultBuilder) build(a Applied) *v1.OperationResult {
-	if a.Outcome == locktable.Rejected {
+	if a.Outcome == lockcmd.Rejected {
 		return ErrorResult(rejectionError(a))
 	}
 	switch c := a.Command.(type) { //nolint:gochecksumtype // other commands are not operations
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		return b.acquire(a, c.Session == 0)
-	case *locktable.Release:
+	case *lockcmd.Release:
 		return b.release(a)
-	case *locktable.Convert:
+	case *lockcmd.Convert:
 		return b.convert(a)
-	case *locktable.Renew:
+	case *lockcmd.Renew:
 		return b.renew(a)
-	case *locktable.Cancel:
+	case *lockcmd.Cancel:
 		return b.cancel(a)
 	default:
 		return ErrorResult(apierror.Unsupported("operation", c.Kind()))

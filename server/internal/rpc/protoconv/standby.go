@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -13,8 +13,8 @@ const maxExcludedStandbys = 64
 // CheckPromotion validates a PromoteStandby request.
 func CheckPromotion(req *v1.PromoteStandbyRequest) *v1.Error {
 	switch {
-	case req.GetEpoch() > locktable.MaxEpoch:
-		return apierror.Invalid("epoch", "too large", fmt.Sprintf("at most %d", uint32(locktable.MaxEpoch)))
+	case req.GetEpoch() > lockcmd.MaxEpoch:
+		return apierror.Invalid("epoch", "too large", fmt.Sprintf("at most %d", uint32(lockcmd.MaxEpoch)))
 	case len(req.GetExclude()) > maxExcludedStandbys:
 		return apierror.Invalid("exclude", "too many nodes", fmt.Sprintf("at most %d", maxExcludedStandbys))
 	}

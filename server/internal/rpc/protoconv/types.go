@@ -7,74 +7,74 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // API enum values, indexed by the corresponding lock table enum.
 var (
 	modes = [...]v1.Mode{
-		locktable.None: v1.Mode_MODE_UNSPECIFIED,
-		locktable.IS:   v1.Mode_MODE_INTENTION_SHARED,
-		locktable.IX:   v1.Mode_MODE_INTENTION_EXCLUSIVE,
-		locktable.S:    v1.Mode_MODE_SHARED,
-		locktable.SIX:  v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
-		locktable.X:    v1.Mode_MODE_EXCLUSIVE,
+		lockcmd.None: v1.Mode_MODE_UNSPECIFIED,
+		lockcmd.IS:   v1.Mode_MODE_INTENTION_SHARED,
+		lockcmd.IX:   v1.Mode_MODE_INTENTION_EXCLUSIVE,
+		lockcmd.S:    v1.Mode_MODE_SHARED,
+		lockcmd.SIX:  v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
+		lockcmd.X:    v1.Mode_MODE_EXCLUSIVE,
 	}
 	outcomes = [...]v1.Outcome{
-		locktable.OutcomeNone:      v1.Outcome_OUTCOME_UNSPECIFIED,
-		locktable.Done:             v1.Outcome_OUTCOME_UNSPECIFIED,
-		locktable.Rejected:         v1.Outcome_OUTCOME_UNSPECIFIED,
-		locktable.Granted:          v1.Outcome_OUTCOME_GRANTED,
-		locktable.Queued:           v1.Outcome_OUTCOME_QUEUED,
-		locktable.Held:             v1.Outcome_OUTCOME_HELD,
-		locktable.WaitLimitReached: v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED,
-		locktable.Cancelled:        v1.Outcome_OUTCOME_CANCELLED,
-		locktable.DeadlockVictim:   v1.Outcome_OUTCOME_DEADLOCK_VICTIM,
-		locktable.SessionEnded:     v1.Outcome_OUTCOME_SESSION_ENDED,
-		locktable.Revoked:          v1.Outcome_OUTCOME_REVOKED,
-		locktable.Suspended:        v1.Outcome_OUTCOME_SUSPENDED,
+		lockcmd.OutcomeNone:      v1.Outcome_OUTCOME_UNSPECIFIED,
+		lockcmd.Done:             v1.Outcome_OUTCOME_UNSPECIFIED,
+		lockcmd.Rejected:         v1.Outcome_OUTCOME_UNSPECIFIED,
+		lockcmd.Granted:          v1.Outcome_OUTCOME_GRANTED,
+		lockcmd.Queued:           v1.Outcome_OUTCOME_QUEUED,
+		lockcmd.Held:             v1.Outcome_OUTCOME_HELD,
+		lockcmd.WaitLimitReached: v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED,
+		lockcmd.Cancelled:        v1.Outcome_OUTCOME_CANCELLED,
+		lockcmd.DeadlockVictim:   v1.Outcome_OUTCOME_DEADLOCK_VICTIM,
+		lockcmd.SessionEnded:     v1.Outcome_OUTCOME_SESSION_ENDED,
+		lockcmd.Revoked:          v1.Outcome_OUTCOME_REVOKED,
+		lockcmd.Suspended:        v1.Outcome_OUTCOME_SUSPENDED,
 	}
 	endReasons = [...]v1.EndReason{
-		locktable.NotEnded:          v1.EndReason_END_REASON_UNSPECIFIED,
-		locktable.Released:          v1.EndReason_END_REASON_RELEASED,
-		locktable.Closed:            v1.EndReason_END_REASON_CLOSED,
-		locktable.Abandoned:         v1.EndReason_END_REASON_ABANDONED,
-		locktable.SessionTTLExpired: v1.EndReason_END_REASON_SESSION_EXPIRED,
-		locktable.LeaseExpired:      v1.EndReason_END_REASON_LEASE_EXPIRED,
-		locktable.MaxHoldExpired:    v1.EndReason_END_REASON_MAX_HOLD_REACHED,
-		locktable.RevokedByOperator: v1.EndReason_END_REASON_REVOKED,
-		locktable.VictimReleased:    v1.EndReason_END_REASON_DEADLOCK_VICTIM,
-		locktable.Restored:          v1.EndReason_END_REASON_RESTORED,
-		locktable.Moved:             v1.EndReason_END_REASON_MOVED,
-		locktable.SearchLimit:       v1.EndReason_END_REASON_UNSPECIFIED, // the detail explains it
+		lockcmd.NotEnded:          v1.EndReason_END_REASON_UNSPECIFIED,
+		lockcmd.Released:          v1.EndReason_END_REASON_RELEASED,
+		lockcmd.Closed:            v1.EndReason_END_REASON_CLOSED,
+		lockcmd.Abandoned:         v1.EndReason_END_REASON_ABANDONED,
+		lockcmd.SessionTTLExpired: v1.EndReason_END_REASON_SESSION_EXPIRED,
+		lockcmd.LeaseExpired:      v1.EndReason_END_REASON_LEASE_EXPIRED,
+		lockcmd.MaxHoldExpired:    v1.EndReason_END_REASON_MAX_HOLD_REACHED,
+		lockcmd.RevokedByOperator: v1.EndReason_END_REASON_REVOKED,
+		lockcmd.VictimReleased:    v1.EndReason_END_REASON_DEADLOCK_VICTIM,
+		lockcmd.Restored:          v1.EndReason_END_REASON_RESTORED,
+		lockcmd.Moved:             v1.EndReason_END_REASON_MOVED,
+		lockcmd.SearchLimit:       v1.EndReason_END_REASON_UNSPECIFIED, // the detail explains it
 	}
 	blockerKinds = [...]v1.BlockerKind{
-		locktable.Holder:       v1.BlockerKind_BLOCKER_KIND_HOLDER,
-		locktable.Tombstone:    v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
-		locktable.Frozen:       v1.BlockerKind_BLOCKER_KIND_FREEZE,
-		locktable.WaiterAhead:  v1.BlockerKind_BLOCKER_KIND_WAITER,
-		locktable.CompetingJob: v1.BlockerKind_BLOCKER_KIND_DECLARATION,
-		locktable.GracePeriod:  v1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD,
+		lockcmd.Holder:       v1.BlockerKind_BLOCKER_KIND_HOLDER,
+		lockcmd.Tombstone:    v1.BlockerKind_BLOCKER_KIND_TOMBSTONE,
+		lockcmd.Frozen:       v1.BlockerKind_BLOCKER_KIND_FREEZE,
+		lockcmd.WaiterAhead:  v1.BlockerKind_BLOCKER_KIND_WAITER,
+		lockcmd.CompetingJob: v1.BlockerKind_BLOCKER_KIND_DECLARATION,
+		lockcmd.GracePeriod:  v1.BlockerKind_BLOCKER_KIND_GRACE_PERIOD,
 	}
 )
 
-func toDuration(ms locktable.Millis) *durationpb.Duration {
+func toDuration(ms lockcmd.Millis) *durationpb.Duration {
 	return durationpb.New(time.Duration(ms) * time.Millisecond)
 }
 
-func toOptionalDuration(ms locktable.Millis) *durationpb.Duration {
+func toOptionalDuration(ms lockcmd.Millis) *durationpb.Duration {
 	if ms == 0 {
 		return nil
 	}
 	return toDuration(ms)
 }
 
-func toStamp(index locktable.Index, now locktable.Millis) *v1.Stamp {
+func toStamp(index lockcmd.Index, now lockcmd.Millis) *v1.Stamp {
 	return &v1.Stamp{Index: index.Entry, Offset: index.Offset, TimeMs: now}
 }
 
-func toDeadlines(d locktable.Deadlines) *v1.Deadlines {
-	if d == (locktable.Deadlines{}) {
+func toDeadlines(d lockcmd.Deadlines) *v1.Deadlines {
+	if d == (lockcmd.Deadlines{}) {
 		return nil
 	}
 	return &v1.Deadlines{SessionMs: d.Session, LeaseMs: d.Lease, MaxHoldMs: d.MaxHold}
@@ -83,10 +83,10 @@ func toDeadlines(d locktable.Deadlines) *v1.Deadlines {
 // SetExpiresIn sets grant.ExpiresIn to the time from cluster time now until the grant's earliest
 // deadline, less 1% to allow for clock drift between leader and client (HF-2.6). It does nothing if
 // grant is nil or has no deadline.
-func SetExpiresIn(grant *v1.Grant, now locktable.Millis) {
+func SetExpiresIn(grant *v1.Grant, now lockcmd.Millis) {
 	d := grant.GetDeadlines()
-	var earliest locktable.Millis
-	for _, deadline := range [...]locktable.Millis{d.GetSessionMs(), d.GetLeaseMs(), d.GetMaxHoldMs(), grant.GetReleaseRequested().GetDeadlineMs()} {
+	var earliest lockcmd.Millis
+	for _, deadline := range [...]lockcmd.Millis{d.GetSessionMs(), d.GetLeaseMs(), d.GetMaxHoldMs(), grant.GetReleaseRequested().GetDeadlineMs()} {
 		if deadline != 0 && (earliest == 0 || deadline < earliest) {
 			earliest = deadline
 		}
@@ -96,7 +96,7 @@ func SetExpiresIn(grant *v1.Grant, now locktable.Millis) {
 	}
 }
 
-func toClaims(claims []locktable.Claim) []*v1.Claim {
+func toClaims(claims []lockcmd.Claim) []*v1.Claim {
 	if len(claims) == 0 {
 		return nil
 	}
@@ -119,7 +119,7 @@ type grantStorage struct {
 }
 
 // toGrant converts a grant. It returns nil for the zero GrantInfo.
-func toGrant(g *locktable.GrantInfo) *v1.Grant {
+func toGrant(g *lockcmd.GrantInfo) *v1.Grant {
 	if g.ID == 0 {
 		return nil
 	}
@@ -127,14 +127,14 @@ func toGrant(g *locktable.GrantInfo) *v1.Grant {
 }
 
 // fill is like toGrant, but builds the message in s.
-func (s *grantStorage) fill(g *locktable.GrantInfo) *v1.Grant {
+func (s *grantStorage) fill(g *lockcmd.GrantInfo) *v1.Grant {
 	if g.ID == 0 {
 		return nil
 	}
 	out := &s.grant
 	out.Id, out.Token, out.Depth = int64(g.ID), int64(g.Token), g.Depth
 	out.ReleaseRequested = toReleaseNotice(g.Notice)
-	if g.Deadlines != (locktable.Deadlines{}) {
+	if g.Deadlines != (lockcmd.Deadlines{}) {
 		out.Deadlines = &s.deadlines
 		s.deadlines.SessionMs, s.deadlines.LeaseMs = g.Deadlines.Session, g.Deadlines.Lease
 		s.deadlines.MaxHoldMs = g.Deadlines.MaxHold
@@ -150,7 +150,7 @@ func (s *grantStorage) fill(g *locktable.GrantInfo) *v1.Grant {
 	return out
 }
 
-func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
+func toBlockers(blockers ...lockcmd.Blocker) []*v1.Blocker {
 	if len(blockers) == 0 {
 		return nil
 	}
@@ -171,7 +171,7 @@ func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
 		if b.ForMove {
 			backing[i].Reason = activity.MoveReason
 		}
-		if b.Kind == locktable.GracePeriod {
+		if b.Kind == lockcmd.GracePeriod {
 			backing[i].Reason = activity.GraceReason(b.Grace)
 		}
 		if b.Remaining > 0 {
@@ -183,14 +183,14 @@ func toBlockers(blockers ...locktable.Blocker) []*v1.Blocker {
 }
 
 // toRetryAfter returns the time until the cause of the outcome Suspended ends, or nil if that is unknown or past.
-func toRetryAfter(cause *locktable.Cause, now locktable.Millis) *durationpb.Duration {
+func toRetryAfter(cause *lockcmd.Cause, now lockcmd.Millis) *durationpb.Duration {
 	if cause == nil || cause.Numbers[0] <= now {
 		return nil
 	}
 	return toDuration(cause.Numbers[0] - now)
 }
 
-func toCycleStep(s locktable.CycleStep) *v1.CycleStep {
+func toCycleStep(s lockcmd.CycleStep) *v1.CycleStep {
 	return &v1.CycleStep{
 		SessionId: uint64(s.Session),
 		Owner:     s.Owner,
@@ -200,7 +200,7 @@ func toCycleStep(s locktable.CycleStep) *v1.CycleStep {
 	}
 }
 
-func toCycle(steps []locktable.CycleStep) *v1.Cycle {
+func toCycle(steps []lockcmd.CycleStep) *v1.Cycle {
 	if len(steps) == 0 {
 		return nil
 	}
@@ -211,7 +211,7 @@ func toCycle(steps []locktable.CycleStep) *v1.Cycle {
 	return out
 }
 
-func toGrantIDs(ids []locktable.GrantID) (out []int64) {
+func toGrantIDs(ids []lockcmd.GrantID) (out []int64) {
 	for _, id := range ids {
 		out = append(out, int64(id))
 	}

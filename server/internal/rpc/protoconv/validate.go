@@ -13,7 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -57,14 +58,14 @@ func (p fieldPath) forbid(field string, isSet bool, problem string) *v1.Error {
 }
 
 func (p fieldPath) checkName(field, name string) *v1.Error {
-	if err := locktable.ValidateName(name); err != nil {
+	if err := lockname.Validate(name); err != nil {
 		return nameError(apierror.InvalidName, p.join(field), err)
 	}
 	return nil
 }
 
 func nameError(reason v1.ErrorReason, path string, err error) *v1.Error {
-	if nameErr, ok := errors.AsType[*locktable.NameError](err); ok {
+	if nameErr, ok := errors.AsType[*lockname.Error](err); ok {
 		return apierror.ForField(reason, path, nameErr.Problem, nameErr.Limit)
 	}
 	return apierror.ForField(reason, path, err.Error(), "")
@@ -100,43 +101,43 @@ func (p fieldPath) checkGrantID(id int64) *v1.Error {
 }
 
 // parseMode converts a lock mode. An unspecified mode means exclusive.
-func (p fieldPath) parseMode(mode v1.Mode) (locktable.Mode, *v1.Error) {
+func (p fieldPath) parseMode(mode v1.Mode) (lockcmd.Mode, *v1.Error) {
 	switch mode {
 	case v1.Mode_MODE_UNSPECIFIED, v1.Mode_MODE_EXCLUSIVE:
-		return locktable.X, nil
+		return lockcmd.X, nil
 	case v1.Mode_MODE_INTENTION_SHARED:
-		return locktable.IS, nil
+		return lockcmd.IS, nil
 	case v1.Mode_MODE_INTENTION_EXCLUSIVE:
-		return locktable.IX, nil
+		return lockcmd.IX, nil
 	case v1.Mode_MODE_SHARED:
-		return locktable.S, nil
+		return lockcmd.S, nil
 	case v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE:
-		return locktable.SIX, nil
+		return lockcmd.SIX, nil
 	}
-	return locktable.None, apierror.ForField(apierror.InvalidMode, p.join("mode"),
+	return lockcmd.None, apierror.ForField(apierror.InvalidMode, p.join("mode"),
 		fmt.Sprintf("unknown mode %d", mode), "")
 }
 
-func (p fieldPath) parseDeadlockAction(action v1.DeadlockAction) (locktable.DeadlockAction, *v1.Error) {
+func (p fieldPath) parseDeadlockAction(action v1.DeadlockAction) (lockcmd.DeadlockAction, *v1.Error) {
 	switch action {
 	case v1.DeadlockAction_DEADLOCK_ACTION_UNSPECIFIED, v1.DeadlockAction_DEADLOCK_ACTION_ABORT_WAIT:
-		return locktable.AbortWait, nil
+		return lockcmd.AbortWait, nil
 	case v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER:
-		return locktable.ReleaseOwner, nil
+		return lockcmd.ReleaseOwner, nil
 	}
 	return 0, p.invalid("on_deadlock", fmt.Sprintf("unknown deadlock action %d", action), "")
 }
 
 // parseDuration checks d against the field's range and converts it to milliseconds, rounding up. It
 // returns fallback if d is nil.
-func (p fieldPath) parseDuration(field string, d *durationpb.Duration, fallback time.Duration) (locktable.Millis, *v1.Error) {
+func (p fieldPath) parseDuration(field string, d *durationpb.Duration, fallback time.Duration) (lockcmd.Millis, *v1.Error) {
 	if d == nil {
 		return fallback.Milliseconds(), nil
 	}
 	return p.parseDurationIn(durationRanges[field], field, d)
 }
 
-func (p fieldPath) parseDurationIn(allowed DurationRange, field string, d *durationpb.Duration) (locktable.Millis, *v1.Error) {
+func (p fieldPath) parseDurationIn(allowed DurationRange, field string, d *durationpb.Duration) (lockcmd.Millis, *v1.Error) {
 	switch {
 	case d.GetNanos() <= -1e9 || d.GetNanos() >= 1e9,
 		d.GetSeconds() > 0 && d.GetNanos() < 0, d.GetSeconds() < 0 && d.GetNanos() > 0:
@@ -164,9 +165,9 @@ func formatSeconds(d *durationpb.Duration) string {
 // ParseNamespace validates a request's namespace field. An empty field means the default namespace.
 func ParseNamespace(namespace string) (string, *v1.Error) {
 	if namespace == "" {
-		return locktable.DefaultNamespace, nil
+		return lockcmd.DefaultNamespace, nil
 	}
-	if err := locktable.ValidateNamespace(namespace); err != nil {
+	if err := lockname.ValidateNamespace(namespace); err != nil {
 		return "", nameError(apierror.InvalidArgument, "namespace", err)
 	}
 	return namespace, nil

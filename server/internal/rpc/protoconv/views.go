@@ -3,6 +3,7 @@ package protoconv
 import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // TableStamp returns the log position and cluster time of the table's current state.
@@ -11,7 +12,7 @@ func TableStamp(t *locktable.Table) *v1.Stamp {
 }
 
 // Lock converts a lock that was read at cluster time now.
-func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
+func Lock(l *locktable.LockView, now lockcmd.Millis) *v1.Lock {
 	out := &v1.Lock{
 		Name:         l.Name,
 		HoldersTotal: uint32(l.HoldersTotal),
@@ -39,7 +40,7 @@ func Lock(l *locktable.LockView, now locktable.Millis) *v1.Lock {
 	return out
 }
 
-func toHolder(h *locktable.HolderView, now locktable.Millis) *v1.Holder {
+func toHolder(h *locktable.HolderView, now lockcmd.Millis) *v1.Holder {
 	grant := toGrant(&h.Grant)
 	SetExpiresIn(grant, now)
 	if h.Ending { // The grant is about to be removed, regardless of its deadlines.
@@ -61,7 +62,7 @@ func toHolder(h *locktable.HolderView, now locktable.Millis) *v1.Holder {
 }
 
 // Waiter converts a waiting request that was read at cluster time now.
-func Waiter(w *locktable.WaiterView, now locktable.Millis) *v1.Waiter {
+func Waiter(w *locktable.WaiterView, now lockcmd.Millis) *v1.Waiter {
 	return &v1.Waiter{
 		SessionId: uint64(w.Session),
 		Principal: w.Principal,
@@ -83,7 +84,7 @@ func Waiter(w *locktable.WaiterView, now locktable.Millis) *v1.Waiter {
 }
 
 // WaitStep converts one blocker in the response of ExplainWait.
-func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
+func WaitStep(step *locktable.WaitStep, now lockcmd.Millis) *v1.WaitStep {
 	out := &v1.WaitStep{
 		Distance:        uint32(step.Distance),
 		Blocker:         toBlockers(step.Blocker)[0],
@@ -94,10 +95,10 @@ func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 		BlocksStep:      uint32(step.Blocks),
 		Waiting:         step.Waiting,
 	}
-	if step.Blocker.Kind == locktable.GracePeriod {
+	if step.Blocker.Kind == lockcmd.GracePeriod {
 		return out // The blocker has the remaining time.
 	}
-	if step.Blocker.Kind == locktable.Tombstone {
+	if step.Blocker.Kind == lockcmd.Tombstone {
 		out.LockDelay = toDuration(max(step.Since-now, 0))
 		return out // A tombstone has no session and no age.
 	}
@@ -118,7 +119,7 @@ func WaitStep(step *locktable.WaitStep, now locktable.Millis) *v1.WaitStep {
 }
 
 // Session converts a session that was read at cluster time now.
-func Session(s *locktable.SessionView, now locktable.Millis) *v1.SessionInfo {
+func Session(s *locktable.SessionView, now lockcmd.Millis) *v1.SessionInfo {
 	return &v1.SessionInfo{
 		SessionId: uint64(s.ID),
 		Principal: s.Principal,
@@ -134,10 +135,10 @@ func Session(s *locktable.SessionView, now locktable.Millis) *v1.SessionInfo {
 }
 
 // Deadlock converts a resolved deadlock that was read at cluster time now.
-func Deadlock(d *locktable.DeadlockView, now locktable.Millis) *v1.Deadlock {
+func Deadlock(d *locktable.DeadlockView, now lockcmd.Millis) *v1.Deadlock {
 	out := &v1.Deadlock{Cycle: toCycle(d.Cycle), Stamp: toStamp(d.At, d.Time), Age: toDuration(now - d.Time)}
 	for _, step := range d.Cycle {
-		if d.Victim != (locktable.Index{}) && step.Arrival == d.Victim {
+		if d.Victim != (lockcmd.Index{}) && step.Arrival == d.Victim {
 			out.Victim = toCycleStep(step)
 		}
 	}
@@ -145,11 +146,11 @@ func Deadlock(d *locktable.DeadlockView, now locktable.Millis) *v1.Deadlock {
 }
 
 // SuspectedDeadlock converts a suspected deadlock that was read at cluster time now.
-func SuspectedDeadlock(d locktable.SuspectedDeadlock, now locktable.Millis) *v1.SuspectedDeadlock {
+func SuspectedDeadlock(d locktable.SuspectedDeadlock, now lockcmd.Millis) *v1.SuspectedDeadlock {
 	out := &v1.SuspectedDeadlock{Age: toDuration(now - d.Since)}
 	for i := range d.Sessions {
 		s := &d.Sessions[i]
-		claims := toClaims([]locktable.Claim{s.Held, s.Wanted})
+		claims := toClaims([]lockcmd.Claim{s.Held, s.Wanted})
 		out.Sessions = append(out.Sessions, &v1.SuspectedSession{
 			SessionId: uint64(s.ID), Principal: s.Principal, SessionMetadata: s.Metadata,
 			Held: claims[0], GrantId: int64(s.Grant), HeldFor: toDuration(now - s.GrantedAt),

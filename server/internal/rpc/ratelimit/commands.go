@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 )
@@ -27,7 +28,7 @@ var (
 // target identifies what a command acts on.
 type target struct {
 	kind    string // of the command; empty for a request, which several kinds can refer to
-	session locktable.SessionID
+	session lockcmd.SessionID
 	id      uint64 // of a grant or request
 	name    string // lock name, or qualified nonce
 }
@@ -35,7 +36,7 @@ type target struct {
 // Ticket is the decision about the commands of one call.
 type Ticket struct {
 	// Admitted are the commands to propose, in their original order.
-	Admitted []locktable.Command
+	Admitted []lockcmd.Command
 	// Rejections has one element per original command, which is nil if the command was admitted. The
 	// slice itself is nil if all were.
 	Rejections []*v1.Error
@@ -47,7 +48,7 @@ type Ticket struct {
 // and session. The caller must pass the Ticket to Finish.
 //
 // An overloaded node refuses the same commands as a rate limit that has been reached (HF-10.10).
-func (l *Limiter) Admit(commands []locktable.Command, load *overload.Call) Ticket {
+func (l *Limiter) Admit(commands []lockcmd.Command, load *overload.Call) Ticket {
 	p := l.policy()
 	principal, groups := commands[0].Sender()
 	if principal == "" && !l.hasRates(p) && !load.Refuses() {
@@ -68,7 +69,7 @@ func (l *Limiter) Admit(commands []locktable.Command, load *overload.Call) Ticke
 //
 // A release with a stale request ID leaves its grant in place. A client that makes its IDs stale
 // while they are in flight could thus repeat exempt releases forever, so it loses the exemption.
-func (l *Limiter) Finish(ticket Ticket, results []locktable.Result) {
+func (l *Limiter) Finish(ticket Ticket, results []lockcmd.Result) {
 	if len(ticket.keys) == 0 {
 		return
 	}
@@ -78,7 +79,7 @@ func (l *Limiter) Finish(ticket Ticket, results []locktable.Result) {
 		l.inFlight.decrement(key)
 	}
 	for i := range results {
-		if _, acquire := ticket.Admitted[i].(*locktable.Acquire); !acquire && results[i].Rejection == locktable.StaleRequest {
+		if _, acquire := ticket.Admitted[i].(*lockcmd.Acquire); !acquire && results[i].Rejection == lockcmd.StaleRequest {
 			now := time.Now()
 			bucket, _ := l.misuse.get(results[i].Session, misuseLimit, now)
 			bucket.AllowN(now, 1)
@@ -110,7 +111,7 @@ func (c *call) unlock() {
 	}
 }
 
-func (t *Ticket) record(commands []locktable.Command, i int, rejection *v1.Error) {
+func (t *Ticket) record(commands []lockcmd.Command, i int, rejection *v1.Error) {
 	if rejection != nil && t.Rejections == nil {
 		t.Admitted, t.Rejections = commands[:i:i], make([]*v1.Error, len(commands))
 	}
@@ -121,7 +122,7 @@ func (t *Ticket) record(commands []locktable.Command, i int, rejection *v1.Error
 	}
 }
 
-func (c *call) admit(command locktable.Command, class locktable.Classification) *v1.Error {
+func (c *call) admit(command lockcmd.Command, class locktable.Classification) *v1.Error {
 	switch {
 	case class.Class == locktable.ClassAdmin: // A bad quota must not prevent its own correction.
 		return nil
@@ -143,7 +144,7 @@ func (c *call) admit(command locktable.Command, class locktable.Classification) 
 	}
 	c.lock()
 	request, identified := c.requestOf(command)
-	_, cancel := command.(*locktable.Cancel)
+	_, cancel := command.(*lockcmd.Cancel)
 	// The table does not know yet about a request that is still in flight.
 	if identified && c.inFlight[request] > 0 && class.Class != locktable.ClassRenewal &&
 		!(cancel && class.Class == locktable.ClassCleanup) {
@@ -158,12 +159,12 @@ func (c *call) admit(command locktable.Command, class locktable.Classification) 
 
 // charge takes a token for a command unless it is exempt. Redundant commands have their own buckets,
 // so a tenant that is acquiring at its limit can still, for example, release a lock that has expired.
-func (c *call) charge(command locktable.Command, class locktable.Classification, request target) *v1.Error {
+func (c *call) charge(command lockcmd.Command, class locktable.Classification, request target) *v1.Error {
 	if class.Class != locktable.ClassWork && c.exempt(command, class, request) {
 		return nil
 	}
 	refuse := c.load.RefuseWork
-	if _, opens := command.(*locktable.OpenSession); opens {
+	if _, opens := command.(*lockcmd.OpenSession); opens {
 		refuse = c.load.RefuseSession
 	}
 	if refusal := refuse(); refusal != nil {
@@ -179,7 +180,7 @@ func (c *call) charge(command locktable.Command, class locktable.Classification,
 }
 
 // exempt reports whether a command is within the allowance of its target, and uses that allowance.
-func (c *call) exempt(command locktable.Command, class locktable.Classification, request target) bool {
+func (c *call) exempt(command lockcmd.Command, class locktable.Classification, request target) bool {
 	switch key := targetOf(command); class.Class {
 	case locktable.ClassRenewal:
 		period := min(time.Duration(class.Period)*time.Millisecond, maxRenewalPeriod)
@@ -208,7 +209,7 @@ func (c *call) markInFlight(key target) {
 }
 
 // targetOf returns the session, grant, claim or wait that a renewal or cleanup acts on.
-func targetOf(command locktable.Command) target {
+func targetOf(command lockcmd.Command) target {
 	subject := command.Subject()
 	if subject.Grant != 0 {
 		return target{command.Kind(), subject.Session, uint64(subject.Grant), subject.Name}
@@ -217,16 +218,16 @@ func targetOf(command locktable.Command) target {
 }
 
 // requestOf returns the key by which the lock table deduplicates a command, if there is one.
-func (c *call) requestOf(command locktable.Command) (request target, identified bool) {
+func (c *call) requestOf(command lockcmd.Command) (request target, identified bool) {
 	subject := command.Subject()
-	if cancel, ok := command.(*locktable.Cancel); ok && cancel.Session == 0 {
+	if cancel, ok := command.(*lockcmd.Cancel); ok && cancel.Session == 0 {
 		subject.Nonce = cancel.Nonce
 	}
 	if subject.Nonce == "" {
 		return target{session: subject.Session, id: subject.Request}, subject.Request != 0
 	}
 	kind := "acquire"
-	if _, ok := command.(*locktable.OpenSession); ok {
+	if _, ok := command.(*lockcmd.OpenSession); ok {
 		kind = "open" // The two kinds of nonce are independent.
 	}
 	return target{name: kind + " " + c.namespace + " " + c.principal + "\x00" + subject.Nonce}, true

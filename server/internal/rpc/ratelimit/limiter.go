@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -40,7 +41,7 @@ type Limiter struct {
 	tenants   bucketSet[tenantKey]
 	renewals  bucketSet[target]
 	retries   bucketSet[target]
-	misuse    bucketSet[locktable.SessionID]
+	misuse    bucketSet[lockcmd.SessionID]
 	addresses bucketSet[netip.Addr]
 	inFlight  counts[target] // admitted commands of rate-limited tenants
 	streams   counts[tenantKey]
@@ -55,7 +56,7 @@ func New(currentPolicy func() *policy.Policy, view func(func(*locktable.Table)))
 			Help: "Total number of operations that this node rejected or delayed because of a tenant's limit, by limit and quota.",
 		}, []string{"limit", "scope", "quota"}),
 		tenants: bucketSet[tenantKey]{}, renewals: bucketSet[target]{}, retries: bucketSet[target]{},
-		misuse: bucketSet[locktable.SessionID]{}, addresses: bucketSet[netip.Addr]{},
+		misuse: bucketSet[lockcmd.SessionID]{}, addresses: bucketSet[netip.Addr]{},
 		inFlight: counts[target]{}, streams: counts[tenantKey]{},
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
@@ -29,17 +30,17 @@ var namespaceRate = policy.Quota{Namespace: namespace, Rate: 10, Burst: burst}
 type fixture struct {
 	*Limiter
 	t       *testing.T
-	table   *lt.Table
+	table   *locktable.Table
 	load    *overload.Controller
-	session lt.SessionID
+	session lockcmd.SessionID
 	request uint64
 }
 
 func run(t *testing.T, test func(f *fixture), quotas ...policy.Quota) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t, table: lt.New(), load: idle()}
-		f.Limiter = New(func() *policy.Policy { return f.table.AdmissionState().Policy }, func(read func(*lt.Table)) { read(f.table) })
+		f := &fixture{t: t, table: locktable.New(), load: idle()}
+		f.Limiter = New(func() *policy.Policy { return f.table.AdmissionState().Policy }, func(read func(*locktable.Table)) { read(f.table) })
 		f.setQuotas(quotas...)
 		f.session = f.apply(open(worker))[0].Session
 		test(f)
@@ -53,14 +54,14 @@ func (f *fixture) setQuotas(quotas ...policy.Quota) {
 	role := policy.Role{
 		Name: "jobs", Subjects: []string{worker, scheduler}, Rules: []policy.Rule{{Actions: []string{"lock"}, Namespace: namespace}},
 	}
-	if r := f.apply(&lt.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}, Quotas: quotas}})[0]; r.Outcome != lt.Done {
+	if r := f.apply(&lockcmd.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}, Quotas: quotas}})[0]; r.Outcome != lockcmd.Done {
 		f.t.Fatalf("SetPolicy: %+v", r)
 	}
 }
 
 // apply bypasses the Limiter.
-func (f *fixture) apply(commands ...lt.Command) []lt.Result {
-	return f.table.Apply(lt.Batch{Index: f.table.Index() + 1, Commands: commands}).Results
+func (f *fixture) apply(commands ...lockcmd.Command) []lockcmd.Result {
+	return f.table.Apply(lockcmd.Batch{Index: f.table.Index() + 1, Commands: commands}).Results
 }
 
 // idle returns the controller of a node without any queueing delay.
@@ -69,7 +70,7 @@ func idle() *overload.Controller { return overload.New(func() time.Duration { re
 func (f *fixture) begin() *overload.Call { return f.load.Begin("", 1, 0) }
 
 // send applies the admitted commands and checks their number.
-func (f *fixture) send(want int, commands ...lt.Command) Ticket {
+func (f *fixture) send(want int, commands ...lockcmd.Command) Ticket {
 	f.t.Helper()
 	ticket := f.Admit(commands, f.begin())
 	f.Finish(ticket, f.apply(ticket.Admitted...))
@@ -79,28 +80,28 @@ func (f *fixture) send(want int, commands ...lt.Command) Ticket {
 	return ticket
 }
 
-func open(principal string) lt.Command {
-	return &lt.OpenSession{Principal: principal, Namespace: namespace, TTL: ttl}
+func open(principal string) lockcmd.Command {
+	return &lockcmd.OpenSession{Principal: principal, Namespace: namespace, TTL: ttl}
 }
 
-func (f *fixture) caller() lt.Caller {
+func (f *fixture) caller() lockcmd.Caller {
 	f.request++
-	return lt.Caller{Principal: worker, Session: f.session, Request: f.request}
+	return lockcmd.Caller{Principal: worker, Session: f.session, Request: f.request}
 }
 
-func (f *fixture) acquire(name, owner string) *lt.Acquire {
-	return &lt.Acquire{Caller: f.caller(), Owner: owner, Claims: []lt.Claim{{Name: name, Mode: lt.X}}, WaitLimit: ttl}
+func (f *fixture) acquire(name, owner string) *lockcmd.Acquire {
+	return &lockcmd.Acquire{Caller: f.caller(), Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: ttl}
 }
 
-func (f *fixture) newAcquire() lt.Command { return f.acquire(fmt.Sprint(f.request), "") }
+func (f *fixture) newAcquire() lockcmd.Command { return f.acquire(fmt.Sprint(f.request), "") }
 
-func (f *fixture) grant() lt.GrantID { return f.apply(f.newAcquire())[0].Grant.ID }
+func (f *fixture) grant() lockcmd.GrantID { return f.apply(f.newAcquire())[0].Grant.ID }
 
-func (f *fixture) release(grant lt.GrantID) lt.Command {
-	return &lt.Release{Caller: f.caller(), Grant: grant}
+func (f *fixture) release(grant lockcmd.GrantID) lockcmd.Command {
+	return &lockcmd.Release{Caller: f.caller(), Grant: grant}
 }
 
-func times(n int, command func() lt.Command) (commands []lt.Command) {
+func times(n int, command func() lockcmd.Command) (commands []lockcmd.Command) {
 	for range n {
 		commands = append(commands, command())
 	}
@@ -111,7 +112,7 @@ func times(n int, command func() lt.Command) (commands []lt.Command) {
 func (f *fixture) drain() {
 	f.t.Helper()
 	f.send(burst, times(burst+1, f.newAcquire)...)
-	f.send(burst, times(burst+1, func() lt.Command { return f.release(1 << 40) })...)
+	f.send(burst, times(burst+1, func() lockcmd.Command { return f.release(1 << 40) })...)
 }
 
 // HF-16.3: a batch larger than the burst makes progress, and retry_after is exact.
@@ -151,18 +152,18 @@ func TestPrincipalAndNamespaceRates(t *testing.T) {
 // HF-16.4: with empty buckets, a tenant can still keep and give up what it has.
 func TestLegitimateCommandsAreExempt(t *testing.T) {
 	run(t, func(f *fixture) {
-		grant := f.apply(times(5, func() lt.Command { return f.acquire("a", "holder") })...)[0].Grant.ID
+		grant := f.apply(times(5, func() lockcmd.Command { return f.acquire("a", "holder") })...)[0].Grant.ID
 		waiter, victim := f.acquire("a", "waiter"), f.grant()
 		f.apply(waiter)
 		f.drain()
-		f.send(3, f.newAcquire(), &lt.Renew{Caller: f.caller(), Grant: grant}, f.newAcquire(),
-			&lt.Cancel{Caller: waiter.Caller}, &lt.Convert{Caller: f.caller(), Grant: grant, Mode: lt.S})
-		f.send(0, &lt.Convert{Caller: f.caller(), Grant: grant, Mode: lt.X})
-		f.send(5, times(5, func() lt.Command { return f.release(grant) })...)
-		f.send(1, &lt.RevokeGrant{Principal: policy.AdminPrincipal, Session: f.session, Grant: victim})
-		f.send(1, &lt.RenewSession{Principal: worker, Session: f.session})
-		f.send(1, &lt.CloseSession{Principal: worker, Session: f.session})
-		f.send(1, &lt.SetPolicy{Principal: policy.AdminPrincipal})
+		f.send(3, f.newAcquire(), &lockcmd.Renew{Caller: f.caller(), Grant: grant}, f.newAcquire(),
+			&lockcmd.Cancel{Caller: waiter.Caller}, &lockcmd.Convert{Caller: f.caller(), Grant: grant, Mode: lockcmd.S})
+		f.send(0, &lockcmd.Convert{Caller: f.caller(), Grant: grant, Mode: lockcmd.X})
+		f.send(5, times(5, func() lockcmd.Command { return f.release(grant) })...)
+		f.send(1, &lockcmd.RevokeGrant{Principal: policy.AdminPrincipal, Session: f.session, Grant: victim})
+		f.send(1, &lockcmd.RenewSession{Principal: worker, Session: f.session})
+		f.send(1, &lockcmd.CloseSession{Principal: worker, Session: f.session})
+		f.send(1, &lockcmd.SetPolicy{Principal: policy.AdminPrincipal})
 	}, namespaceRate)
 }
 
@@ -171,12 +172,12 @@ func TestRetriesAreExempt(t *testing.T) {
 	run(t, func(f *fixture) {
 		applied, inFlight := f.acquire("a", ""), f.acquire("b", "")
 		f.apply(applied)
-		defer f.Finish(f.Admit([]lt.Command{inFlight}, f.begin()), nil)
+		defer f.Finish(f.Admit([]lockcmd.Command{inFlight}, f.begin()), nil)
 		<-time.After(time.Second)
 		f.drain()
-		f.send(2, &lt.Cancel{Caller: inFlight.Caller}, inFlight)
-		f.send(retryLimit.burst, times(10, func() lt.Command { return applied })...)
-		f.send(1, &lt.Cancel{Caller: applied.Caller})
+		f.send(2, &lockcmd.Cancel{Caller: inFlight.Caller}, inFlight)
+		f.send(retryLimit.burst, times(10, func() lockcmd.Command { return applied })...)
+		f.send(1, &lockcmd.Cancel{Caller: applied.Caller})
 	}, namespaceRate)
 }
 
@@ -185,49 +186,49 @@ func TestRedundantCommandsAreLimited(t *testing.T) {
 	run(t, func(f *fixture) {
 		grant := f.grant()
 		f.drain()
-		flood := func(want int, command func() lt.Command) {
+		flood := func(want int, command func() lockcmd.Command) {
 			f.t.Helper()
 			f.send(want, times(100, command)...)
 		}
-		flood(renewalsPerPeriod, func() lt.Command { return &lt.RenewSession{Principal: worker, Session: f.session} })
-		flood(renewalsPerPeriod, func() lt.Command { return &lt.Renew{Caller: f.caller(), Grant: grant} })
-		flood(0, func() lt.Command { return &lt.Cancel{Caller: f.caller()} })
-		flood(0, func() lt.Command { return &lt.Convert{Caller: f.caller(), Grant: grant, Mode: lt.X} })
-		flood(0, func() lt.Command { return &lt.Convert{Caller: f.caller(), Grant: grant, Mode: lt.None} })
-		flood(1+spareCleanups, func() lt.Command { return f.release(grant) })
+		flood(renewalsPerPeriod, func() lockcmd.Command { return &lockcmd.RenewSession{Principal: worker, Session: f.session} })
+		flood(renewalsPerPeriod, func() lockcmd.Command { return &lockcmd.Renew{Caller: f.caller(), Grant: grant} })
+		flood(0, func() lockcmd.Command { return &lockcmd.Cancel{Caller: f.caller()} })
+		flood(0, func() lockcmd.Command { return &lockcmd.Convert{Caller: f.caller(), Grant: grant, Mode: lockcmd.X} })
+		flood(0, func() lockcmd.Command { return &lockcmd.Convert{Caller: f.caller(), Grant: grant, Mode: lockcmd.None} })
+		flood(1+spareCleanups, func() lockcmd.Command { return f.release(grant) })
 		reused := f.caller()
-		flood(1+retryLimit.burst, func() lt.Command { return &lt.Release{Caller: reused, Grant: f.grant()} })
+		flood(1+retryLimit.burst, func() lockcmd.Command { return &lockcmd.Release{Caller: reused, Grant: f.grant()} })
 
-		ticket := f.Admit(times(100, func() lt.Command { return f.release(f.grant()) }), f.begin())
-		f.apply(&lt.RenewSession{Principal: worker, Session: f.session, Acked: f.request})
+		ticket := f.Admit(times(100, func() lockcmd.Command { return f.release(f.grant()) }), f.begin())
+		f.apply(&lockcmd.RenewSession{Principal: worker, Session: f.session, Acked: f.request})
 		f.Finish(ticket, f.apply(ticket.Admitted...)) // all stale
 		f.send(0, f.release(f.grant()))
-		f.send(1, &lt.RevokeSession{Principal: policy.AdminPrincipal, Session: f.session})
+		f.send(1, &lockcmd.RevokeSession{Principal: policy.AdminPrincipal, Session: f.session})
 	}, namespaceRate)
 }
 
 // HF-16.5: denials are limited with or without a quota, and cost only their sender.
 func TestAcquiresWithDeniedNamesAreLimited(t *testing.T) {
-	allowed, denied := lt.Claim{Name: "a", Mode: lt.X}, lt.Claim{Name: "b", Mode: lt.X}
-	for name, change := range map[string]func(c *lt.Acquire, used lt.Caller){
-		"declared": func(c *lt.Acquire, _ lt.Caller) {
-			c.Declaration = &lt.Declaration{ID: "job", Claims: []lt.Claim{allowed, denied}}
+	allowed, denied := lockcmd.Claim{Name: "a", Mode: lockcmd.X}, lockcmd.Claim{Name: "b", Mode: lockcmd.X}
+	for name, change := range map[string]func(c *lockcmd.Acquire, used lockcmd.Caller){
+		"declared": func(c *lockcmd.Acquire, _ lockcmd.Caller) {
+			c.Declaration = &lockcmd.Declaration{ID: "job", Claims: []lockcmd.Claim{allowed, denied}}
 		},
-		"declared without a session": func(c *lt.Acquire, _ lt.Caller) {
-			c.Caller, c.Namespace, c.TTL = lt.Caller{Principal: worker}, namespace, ttl
-			c.Declaration = &lt.Declaration{ID: "job", Claims: []lt.Claim{allowed, denied}}
+		"declared without a session": func(c *lockcmd.Acquire, _ lockcmd.Caller) {
+			c.Caller, c.Namespace, c.TTL = lockcmd.Caller{Principal: worker}, namespace, ttl
+			c.Declaration = &lockcmd.Declaration{ID: "job", Claims: []lockcmd.Claim{allowed, denied}}
 		},
-		"reused request ID": func(c *lt.Acquire, used lt.Caller) { c.Caller, c.Claims = used, []lt.Claim{denied} },
+		"reused request ID": func(c *lockcmd.Acquire, used lockcmd.Caller) { c.Caller, c.Claims = used, []lockcmd.Claim{denied} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(f *fixture) {
 				rule := policy.Rule{Actions: []string{"lock"}, Namespace: namespace, Prefix: allowed.Name}
 				first, c := f.acquire(allowed.Name, ""), f.acquire(allowed.Name, "")
-				f.apply(first, &lt.SetPolicy{Policy: policy.Document{
+				f.apply(first, &lockcmd.SetPolicy{Policy: policy.Document{
 					Roles: []policy.Role{{Name: "a", Subjects: []string{worker}, Rules: []policy.Rule{rule}}},
 				}})
 				change(c, first.Caller)
-				f.send(deniedLimit.burst, slices.Repeat([]lt.Command{c}, deniedLimit.burst+1)...)
+				f.send(deniedLimit.burst, slices.Repeat([]lockcmd.Command{c}, deniedLimit.burst+1)...)
 			})
 		})
 	}
@@ -237,17 +238,17 @@ func TestAcquiresWithDeniedNamesAreLimited(t *testing.T) {
 func TestDenialsAreLimited(t *testing.T) {
 	for _, quotas := range [][]policy.Quota{nil, {namespaceRate}} {
 		run(t, func(f *fixture) {
-			stolen := lt.Caller{Principal: outsider, Session: f.session}
-			for _, command := range []lt.Command{
+			stolen := lockcmd.Caller{Principal: outsider, Session: f.session}
+			for _, command := range []lockcmd.Command{
 				open(outsider),
-				&lt.Acquire{Caller: lt.Caller{Principal: outsider}, Namespace: namespace, Claims: []lt.Claim{{Name: "a", Mode: lt.X}}},
-				&lt.Cancel{Caller: lt.Caller{Principal: outsider}, Namespace: namespace, Nonce: "n"},
-				&lt.Release{Caller: stolen, Grant: f.grant()},
-				&lt.RenewSession{Principal: outsider, Session: f.session + 1000},
-				&lt.RevokeSession{Principal: outsider, Session: f.session},
-				&lt.SetPolicy{Principal: outsider},
+				&lockcmd.Acquire{Caller: lockcmd.Caller{Principal: outsider}, Namespace: namespace, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}},
+				&lockcmd.Cancel{Caller: lockcmd.Caller{Principal: outsider}, Namespace: namespace, Nonce: "n"},
+				&lockcmd.Release{Caller: stolen, Grant: f.grant()},
+				&lockcmd.RenewSession{Principal: outsider, Session: f.session + 1000},
+				&lockcmd.RevokeSession{Principal: outsider, Session: f.session},
+				&lockcmd.SetPolicy{Principal: outsider},
 			} {
-				f.send(deniedLimit.burst, slices.Repeat([]lt.Command{command}, deniedLimit.burst+1)...)
+				f.send(deniedLimit.burst, slices.Repeat([]lockcmd.Command{command}, deniedLimit.burst+1)...)
 				f.send(burst, times(burst, f.newAcquire)...)
 				<-time.After(time.Minute)
 			}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	lt "github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
@@ -28,14 +28,14 @@ func TestOverloadRefusesNewWork(t *testing.T) {
 	for _, quotas := range [][]policy.Quota{nil, {{Namespace: namespace, Rate: 1000}}} {
 		run(t, func(f *fixture) {
 			shared := f.acquire("shared", "")
-			shared.Claims[0].Mode = lt.S
+			shared.Claims[0].Mode = lockcmd.S
 			grant := f.apply(shared)[0].Grant.ID
 			f.setDelay(severeDelay)
-			for name, command := range map[string]lt.Command{
+			for name, command := range map[string]lockcmd.Command{
 				"session":           open(worker),
 				"anonymous session": open(""),
 				"acquire":           f.newAcquire(),
-				"upgrade":           &lt.Convert{Caller: f.caller(), Grant: grant, Mode: lt.X},
+				"upgrade":           &lockcmd.Convert{Caller: f.caller(), Grant: grant, Mode: lockcmd.X},
 				"redundant release": f.release(1 << 40),
 				"denied session":    open(outsider),
 			} {
@@ -55,7 +55,7 @@ func TestOverloadRefusesSessionsFirst(t *testing.T) {
 	run(t, func(f *fixture) {
 		for delay := time.Millisecond; delay < severeDelay; delay += delay / 4 {
 			f.setDelay(delay)
-			if ticket := f.Admit([]lt.Command{open(worker)}, f.begin()); ticket.Rejections != nil {
+			if ticket := f.Admit([]lockcmd.Command{open(worker)}, f.begin()); ticket.Rejections != nil {
 				f.send(1, f.newAcquire())
 				return
 			}
@@ -74,18 +74,18 @@ func TestOverloadAdmitsExemptCommands(t *testing.T) {
 		other := f.apply(open(scheduler))[0].Session
 		f.setDelay(severeDelay)
 		f.send(0, f.newAcquire())
-		for _, command := range []lt.Command{
-			&lt.RenewSession{Principal: worker, Session: f.session},
-			&lt.Renew{Caller: f.caller(), Grant: grant},
+		for _, command := range []lockcmd.Command{
+			&lockcmd.RenewSession{Principal: worker, Session: f.session},
+			&lockcmd.Renew{Caller: f.caller(), Grant: grant},
 			held, waiter, // retries
-			&lt.Cancel{Caller: waiter.Caller},
-			&lt.Convert{Caller: f.caller(), Grant: grant, Mode: lt.S},
+			&lockcmd.Cancel{Caller: waiter.Caller},
+			&lockcmd.Convert{Caller: f.caller(), Grant: grant, Mode: lockcmd.S},
 			f.release(grant),
-			&lt.RevokeGrant{Principal: policy.AdminPrincipal, Session: f.session, Grant: victim},
-			&lt.RevokeSession{Principal: policy.AdminPrincipal, Session: other},
-			&lt.CloseSession{Principal: worker, Session: f.session},
-			&lt.Freeze{Principal: policy.AdminPrincipal, Namespace: namespace, Prefix: "a"},
-			&lt.SetPolicy{Principal: policy.AdminPrincipal},
+			&lockcmd.RevokeGrant{Principal: policy.AdminPrincipal, Session: f.session, Grant: victim},
+			&lockcmd.RevokeSession{Principal: policy.AdminPrincipal, Session: other},
+			&lockcmd.CloseSession{Principal: worker, Session: f.session},
+			&lockcmd.Freeze{Principal: policy.AdminPrincipal, Namespace: namespace, Prefix: "a"},
+			&lockcmd.SetPolicy{Principal: policy.AdminPrincipal},
 		} {
 			f.send(1, command)
 		}

@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -31,7 +32,7 @@ func (l *Limiter) OpenWatch(principal, namespace string) (release func(), reject
 
 // OpenEvents counts an Events stream until release is called, or returns RATE_LIMITED (HF-16.8). Each
 // principal has its own count, so the caller need not have checked who owns the session.
-func (l *Limiter) OpenEvents(principal string, session locktable.SessionID) (release func(), rejection *v1.Error) {
+func (l *Limiter) OpenEvents(principal string, session lockcmd.SessionID) (release func(), rejection *v1.Error) {
 	name := fmt.Sprintf("%d of %s", session, cmp.Or(principal, "an anonymous client"))
 	return l.openStream(apierror.RateLimited, streamLimit{tenantKey: tenantKey{events, sessionScope, name}, max: maxEventStreams})
 }
@@ -64,7 +65,7 @@ func (l *Limiter) openStream(reason v1.ErrorReason, limits ...streamLimit) (rele
 }
 
 // NamespaceOf returns the namespace of a session of the principal, or "" if this node knows none.
-func (l *Limiter) NamespaceOf(principal string, session locktable.SessionID) (namespace string) {
+func (l *Limiter) NamespaceOf(principal string, session lockcmd.SessionID) (namespace string) {
 	l.view(func(t *locktable.Table) {
 		if s, ok := t.Session(session); ok && s.Principal == principal {
 			namespace = s.Namespace
@@ -75,7 +76,7 @@ func (l *Limiter) NamespaceOf(principal string, session locktable.SessionID) (na
 
 // NamespaceOfCommand returns the namespace in which a command will run, or "" if it will be denied or
 // this node does not know its session.
-func (l *Limiter) NamespaceOfCommand(command locktable.Command) (namespace string) {
+func (l *Limiter) NamespaceOfCommand(command lockcmd.Command) (namespace string) {
 	l.view(func(t *locktable.Table) {
 		namespace = t.Classify(command, t.AdmissionState().Policy.For(command.Sender())).Namespace
 	})

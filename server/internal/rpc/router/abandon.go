@@ -6,7 +6,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
@@ -23,7 +23,7 @@ import (
 //	known     disconnected   -                 release any grant
 //
 // If the outcome is unknown, a client whose credential was withdrawn counts as disconnected (HF-15.10).
-func (r *Router) abandonIfUndelivered(ctx context.Context, acquire *locktable.Acquire, generatedNonce, withdrawn bool, err *v1.Error) {
+func (r *Router) abandonIfUndelivered(ctx context.Context, acquire *lockcmd.Acquire, generatedNonce, withdrawn bool, err *v1.Error) {
 	disconnected := ctx.Err() != nil
 	mayBePending := err.GetReason() == apierror.OutcomeUnknown && (disconnected || withdrawn || generatedNonce)
 	mayBeOrphaned := err == nil && disconnected && generatedNonce
@@ -41,7 +41,7 @@ func (r *Router) abandonIfUndelivered(ctx context.Context, acquire *locktable.Ac
 // abandon cancels a sessionless acquire. If the lock was already granted and release is true, it
 // releases the grant. The outage that lost the outcome may still be going on, so abandon retries
 // until the wait limit and the TTL would have ended the acquire anyway.
-func (r *Router) abandon(ctx context.Context, acquire *locktable.Acquire, release bool) {
+func (r *Router) abandon(ctx context.Context, acquire *lockcmd.Acquire, release bool) {
 	ctx = context.WithoutCancel(ctx)
 	expired := time.After(time.Duration(acquire.WaitLimit+acquire.TTL) * time.Millisecond)
 	for !r.tryAbandon(ctx, acquire, release) {
@@ -55,7 +55,7 @@ func (r *Router) abandon(ctx context.Context, acquire *locktable.Acquire, releas
 	}
 }
 
-func (r *Router) tryAbandon(ctx context.Context, acquire *locktable.Acquire, release bool) (done bool) {
+func (r *Router) tryAbandon(ctx context.Context, acquire *lockcmd.Acquire, release bool) (done bool) {
 	call := abandonCall(acquire)
 	reply, err := r.RouteToLeader(ctx, call)
 	result := reply.GetOperation().GetCancel()
@@ -76,14 +76,14 @@ func (r *Router) tryAbandon(ctx context.Context, acquire *locktable.Acquire, rel
 // cancelOrphanedWait cancels a forwarded sessionless acquire whose follower disconnected and did
 // not reattach. The cancellation is deliberately not forwarded: if this node has lost leadership,
 // the follower may have reattached on the new leader.
-func (r *Router) cancelOrphanedWait(ctx context.Context, acquire *locktable.Acquire) {
+func (r *Router) cancelOrphanedWait(ctx context.Context, acquire *lockcmd.Acquire) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), RequestTimeout)
 	defer cancel()
 	r.validateAndExecuteLocal(ctx, abandonCall(acquire))
 }
 
 // abandonCall omits the token ID, because the node must clean up even after a revoked token.
-func abandonCall(acquire *locktable.Acquire) *peerv1.Call {
+func abandonCall(acquire *lockcmd.Acquire) *peerv1.Call {
 	id := &peerv1.Identity{Principal: acquire.Principal, Groups: acquire.Groups}
 	return &peerv1.Call{Identity: id, Call: &peerv1.Call_Abandon{
 		Abandon: &peerv1.Abandon{Namespace: acquire.Namespace, Nonce: acquire.Nonce},

@@ -13,6 +13,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -117,13 +118,13 @@ func TestAcquireIsAbandonedOnUnknownOutcome(t *testing.T) {
 // grant.
 func TestAbandonedGrantIsReleased(t *testing.T) {
 	table := locktable.New()
-	apply := func(commands ...locktable.Command) []locktable.Result {
-		return table.Apply(locktable.Batch{Index: table.Index() + 1, Commands: commands}).Results
+	apply := func(commands ...lockcmd.Command) []lockcmd.Result {
+		return table.Apply(lockcmd.Batch{Index: table.Index() + 1, Commands: commands}).Results
 	}
-	acquire := &locktable.Acquire{
-		Namespace: "default", Nonce: "n", TTL: 30_000, Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}},
+	acquire := &lockcmd.Acquire{
+		Namespace: "default", Nonce: "n", TTL: 30_000, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}},
 	}
-	if got := apply(acquire)[0].Outcome; got != locktable.Granted {
+	if got := apply(acquire)[0].Outcome; got != lockcmd.Granted {
 		t.Fatal(got)
 	}
 	node := &rpctest.Node{OnSubmit: func(_ context.Context, b proposer.Batch) (proposer.Response, error) {

@@ -9,7 +9,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -55,7 +55,7 @@ func (r *Router) await(ctx context.Context, id *peerv1.Identity, op *v1.Operatio
 		err = interruptedError(withdrawn)
 	}
 	if isSessionless(op) {
-		r.abandonIfUndelivered(ctx, command.(*locktable.Acquire), generatedNonce, withdrawn != nil, err)
+		r.abandonIfUndelivered(ctx, command.(*lockcmd.Acquire), generatedNonce, withdrawn != nil, err)
 	}
 	return result, err
 }
@@ -63,7 +63,7 @@ func (r *Router) await(ctx context.Context, id *peerv1.Identity, op *v1.Operatio
 // awaitWithRetry retries a blocking call across leader changes. The wait queue is replicated, so a
 // retry with the same request ID or nonce reattaches to the original wait and keeps its position.
 func (r *Router) awaitWithRetry(
-	ctx context.Context, id *peerv1.Identity, op *v1.Operation, command locktable.Command,
+	ctx context.Context, id *peerv1.Identity, op *v1.Operation, command lockcmd.Command,
 ) (*v1.OperationResult, *v1.Error) {
 	retry := r.newRetrier(command)
 	for {
@@ -175,16 +175,16 @@ func (r *Router) awaitLocal(ctx context.Context, id *peerv1.Identity, call waite
 	if err := r.checkSender(ctx, id); err != nil {
 		return protoconv.ErrorResult(err)
 	}
-	ticket, _ := r.admit(ctx, []locktable.Command{call.Command})
+	ticket, _ := r.admit(ctx, []lockcmd.Command{call.Command})
 	if len(ticket.Admitted) == 0 {
 		return protoconv.ErrorResult(ticket.Rejections[0])
 	}
 	r.Observer.Parked(1)
 	defer r.Observer.Parked(-1)
 	outcome, err := r.Waiters.Await(r.Tracer.Bind(ctx, call.Command), call)
-	r.Limits.Finish(ticket, []locktable.Result{outcome.Result})
+	r.Limits.Finish(ticket, []lockcmd.Result{outcome.Result})
 	if errors.Is(err, waiters.ErrAbandoned) {
-		r.cancelOrphanedWait(ctx, call.Command.(*locktable.Acquire))
+		r.cancelOrphanedWait(ctx, call.Command.(*lockcmd.Acquire))
 	}
 	if err != nil {
 		return protoconv.ErrorResult(r.submitError(err))

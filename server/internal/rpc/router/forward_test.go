@@ -15,7 +15,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -244,7 +244,7 @@ func TestForwardMovesToNewLeader(t *testing.T) {
 			return successReplies(req), nil
 		}
 		node.OnSubmit = func(context.Context, proposer.Batch) (proposer.Response, error) {
-			return proposer.Response{Results: make([]locktable.Result, 1)}, nil
+			return proposer.Response{Results: make([]lockcmd.Result, 1)}, nil
 		}
 		router := newTestRouter(node)
 		for name, elect := range map[string]func(){

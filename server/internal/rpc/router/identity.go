@@ -9,7 +9,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -25,7 +25,7 @@ func (r *Router) sender(id *peerv1.Identity) protoconv.Sender {
 
 // hasStaleGroups reports whether a command must be built again, because the policy now uses other groups
 // of its sender. A node that has just restarted, for example, applies its policy only after an election.
-func (r *Router) hasStaleGroups(id *peerv1.Identity, command locktable.Command) bool {
+func (r *Router) hasStaleGroups(id *peerv1.Identity, command lockcmd.Command) bool {
 	_, groups := command.Sender()
 	return len(groups) < len(id.GetGroups()) && !slices.Equal(groups, r.sender(id).Groups)
 }

@@ -8,7 +8,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -41,8 +41,8 @@ func TestDenialAfterUnknownOutcomeIsUnknown(t *testing.T) {
 type revokingWaiters struct{ auth *rpctest.Auth }
 
 func (w revokingWaiters) Await(context.Context, waiters.Call) (waiters.Response, error) {
-	w.auth.Apply(&locktable.RevokeToken{ID: rpctest.TokenID})
-	return waiters.Response{Result: locktable.Result{Outcome: locktable.Granted}}, nil
+	w.auth.Apply(&lockcmd.RevokeToken{ID: rpctest.TokenID})
+	return waiters.Response{Result: lockcmd.Result{Outcome: lockcmd.Granted}}, nil
 }
 
 // HF-15.6, HF-15.10
@@ -80,7 +80,7 @@ func TestNewLeaderSelectsGroupsByCurrentPolicy(t *testing.T) {
 		node, auth := &rpctest.Node{}, rpctest.NewAuth()
 		node.SetLeader("n2")
 		elect := func() error {
-			auth.Apply(&locktable.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}}})
+			auth.Apply(&lockcmd.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}}})
 			node.Leading.Store(true)
 			return errors.New("connection reset")
 		}

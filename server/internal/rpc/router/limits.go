@@ -6,7 +6,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -25,7 +25,7 @@ func (r *Router) reserveResponse(ctx context.Context, call *peerv1.Call) *v1.Err
 	return r.Budget.ReserveBatch(ctx, admission.Tenant{Principal: call.GetIdentity().GetPrincipal()}, allowance)
 }
 
-func (r *Router) tenantOf(command locktable.Command) admission.Tenant {
+func (r *Router) tenantOf(command lockcmd.Command) admission.Tenant {
 	principal, _ := command.Sender()
 	return admission.Tenant{Principal: principal, Namespace: r.Limits.NamespaceOfCommand(command)}
 }

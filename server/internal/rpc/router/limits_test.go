@@ -8,6 +8,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -19,9 +20,9 @@ import (
 func TestThrottledRetryHasUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := locktable.New()
-		session := table.Apply(locktable.Batch{Index: 1, Commands: []locktable.Command{
-			&locktable.OpenSession{Namespace: "jobs", TTL: 1000},
-			&locktable.SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{{Namespace: "jobs", Rate: 1}}}},
+		session := table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{
+			&lockcmd.OpenSession{Namespace: "jobs", TTL: 1000},
+			&lockcmd.SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{{Namespace: "jobs", Rate: 1}}}},
 		}}).Results[0].Session
 		submitted := 0
 		node := &rpctest.Node{OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -14,7 +14,7 @@ import (
 
 // executeLocal proposes the commands of a call on this node, waits until they are applied, and
 // builds the reply. It makes one attempt.
-func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
+func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands []lockcmd.Command) *peerv1.Reply {
 	if err := r.checkSender(ctx, call.GetIdentity()); err != nil {
 		return protoconv.ErrorReply(err)
 	}
@@ -47,8 +47,8 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 
 // proposalQueue returns the session that sent a command, which selects its queue in the proposer.
 // It is 0 for operator commands: a revocation must not wait in the queue of its target.
-func proposalQueue(command locktable.Command) locktable.SessionID {
-	if _, ok := command.(*locktable.RevokeSession); ok {
+func proposalQueue(command lockcmd.Command) lockcmd.SessionID {
+	if _, ok := command.(*lockcmd.RevokeSession); ok {
 		return 0
 	}
 	return command.Subject().Session

@@ -10,6 +10,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -36,11 +37,11 @@ func TestFloodingSessionCanBeRevoked(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				session := locktable.SessionID(opened.GetOpenSession().GetSessionId())
+				session := lockcmd.SessionID(opened.GetOpenSession().GetSessionId())
 
 				log.Hold()
-				release := &locktable.Release{Caller: locktable.Caller{Session: session}, Grant: 1}
-				flood := proposer.Batch{Session: session, Commands: slices.Repeat([]locktable.Command{release}, 1024)}
+				release := &lockcmd.Release{Caller: lockcmd.Caller{Session: session}, Grant: 1}
+				flood := proposer.Batch{Session: session, Commands: slices.Repeat([]lockcmd.Command{release}, 1024)}
 				for p.Stats().RateLimited == 0 {
 					go func() { _, _ = p.Submit(t.Context(), flood) }()
 					synctest.Wait()
@@ -54,7 +55,7 @@ func TestFloodingSessionCanBeRevoked(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Second)
-				var proposed []locktable.Command
+				var proposed []lockcmd.Command
 				for _, entry := range log.Proposed() {
 					proposed = append(proposed, entry.Commands...)
 				}
@@ -71,7 +72,7 @@ func TestPanicInForwardedCallFailsOnlyThatCall(t *testing.T) {
 		if b.Session == 1 {
 			panic("injected")
 		}
-		return proposer.Response{Results: []locktable.Result{{Outcome: locktable.Done}}}, nil
+		return proposer.Response{Results: []lockcmd.Result{{Outcome: lockcmd.Done}}}, nil
 	}}
 	got := newTestRouter(node).ServeForward(t.Context(), []*peerv1.Call{renewSessionCall(1), renewSessionCall(2)})
 	if got[0].GetError().GetReason() != apierror.Internal || got[1].GetRenewSession() == nil {

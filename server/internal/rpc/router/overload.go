@@ -9,7 +9,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
@@ -51,21 +51,21 @@ func WithUpstreamDelay(ctx context.Context, delay *durationpb.Duration) context.
 }
 
 // laneOf returns the throttle's queue for the commands of one call. A read has none.
-func laneOf(commands []locktable.Command) (lane admission.Lane) {
+func laneOf(commands []lockcmd.Command) (lane admission.Lane) {
 	if len(commands) > 0 {
 		lane.Principal, _ = commands[0].Sender()
-		lane.Renewals = !slices.ContainsFunc(commands, func(c locktable.Command) bool { return !isRenewal(c) })
+		lane.Renewals = !slices.ContainsFunc(commands, func(c lockcmd.Command) bool { return !isRenewal(c) })
 	}
 	return lane
 }
 
-func isRenewal(command locktable.Command) bool {
-	_, ofSession := command.(*locktable.RenewSession)
-	_, ofLease := command.(*locktable.Renew)
+func isRenewal(command lockcmd.Command) bool {
+	_, ofSession := command.(*lockcmd.RenewSession)
+	_, ofLease := command.(*lockcmd.Renew)
 	return ofSession || ofLease
 }
 
-func callTokens(commands []locktable.Command) int { return 1 + len(commands)/operationsPerToken }
+func callTokens(commands []lockcmd.Command) int { return 1 + len(commands)/operationsPerToken }
 
 // paceBatch delays a large batch in proportion to its size, so that few are processed in one scheduler round.
 // Even refusing a batch costs CPU time for each of its operations.
@@ -84,7 +84,7 @@ func (r *Router) paceResponse(ctx context.Context, lane admission.Lane, tokens i
 }
 
 // admit applies overload control and the rate limits to the commands of one call.
-func (r *Router) admit(ctx context.Context, commands []locktable.Command) (ratelimit.Ticket, *overload.Call) {
+func (r *Router) admit(ctx context.Context, commands []lockcmd.Command) (ratelimit.Ticket, *overload.Call) {
 	upstream, _ := ctx.Value(upstreamDelayKey{}).(time.Duration)
 	principal, _ := commands[0].Sender()
 	load := r.load.Begin(principal, len(commands), upstream)
@@ -95,8 +95,8 @@ func (r *Router) admit(ctx context.Context, commands []locktable.Command) (ratel
 	return ticket, load
 }
 
-func isAcquire(command locktable.Command) bool {
-	_, ok := command.(*locktable.Acquire)
+func isAcquire(command lockcmd.Command) bool {
+	_, ok := command.(*lockcmd.Acquire)
 	return ok
 }
 

@@ -17,6 +17,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -52,7 +53,7 @@ func newLoadedLeader() *loadedLeader {
 	l.Backlog = func() time.Duration { return time.Duration(l.backlog.Load()) }
 	rules := l.table.AdmissionState().Policy
 	l.Limits, l.Waiters = ratelimit.New(func() *policy.Policy { return rules }, l.view), l
-	l.session = uint64(l.apply(&locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 30_000})[0].Session)
+	l.session = uint64(l.apply(&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 30_000})[0].Session)
 	return l
 }
 
@@ -62,9 +63,9 @@ func (l *loadedLeader) view(read func(*locktable.Table)) {
 	read(l.table)
 }
 
-func (l *loadedLeader) apply(commands ...locktable.Command) (results []locktable.Result) {
+func (l *loadedLeader) apply(commands ...lockcmd.Command) (results []lockcmd.Result) {
 	l.view(func(t *locktable.Table) {
-		results = slices.Clone(t.Apply(locktable.Batch{Index: t.Index() + 1, Commands: commands}).Results)
+		results = slices.Clone(t.Apply(lockcmd.Batch{Index: t.Index() + 1, Commands: commands}).Results)
 	})
 	return results
 }
@@ -315,9 +316,9 @@ func TestRetrierDoesNotPollWithoutLeader(t *testing.T) {
 	})
 }
 
-func undeliveredAcquire() *locktable.Acquire {
-	return &locktable.Acquire{
-		Namespace: locktable.DefaultNamespace, Nonce: "n", TTL: 30_000, Claims: []locktable.Claim{{Name: "a", Mode: locktable.X}},
+func undeliveredAcquire() *lockcmd.Acquire {
+	return &lockcmd.Acquire{
+		Namespace: lockcmd.DefaultNamespace, Nonce: "n", TTL: 30_000, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}},
 	}
 }
 
@@ -344,7 +345,7 @@ func TestAbandonmentOutlastsOverloadRefusal(t *testing.T) {
 		synctest.Wait()
 		refused, outcome := l.Load().Status().RefusedAcquires, l.apply(acquire)[0].Outcome
 		cleanup.Wait()
-		if refused != 1 || outcome != locktable.Granted || l.grants() != 0 {
+		if refused != 1 || outcome != lockcmd.Granted || l.grants() != 0 {
 			t.Errorf("%d refusals, outcome %v, and %d grants left; want 1, granted and 0", refused, outcome, l.grants())
 		}
 	})
@@ -393,7 +394,7 @@ func TestForwardedCallsStartOverSeveralRounds(t *testing.T) {
 	var started atomic.Int64
 	router := newTestRouter(&rpctest.Node{OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) {
 		started.Add(1)
-		return proposer.Response{Results: []locktable.Result{{Outcome: locktable.Done}}}, nil
+		return proposer.Response{Results: []lockcmd.Result{{Outcome: lockcmd.Done}}}, nil
 	}})
 	const calls = 8 * maxCallsPerForward
 	synctest.Test(t, func(t *testing.T) {
@@ -411,14 +412,14 @@ func TestForwardedCallsStartOverSeveralRounds(t *testing.T) {
 // HF-10.10
 func TestOnlyRenewalsUseTheLaneOfRenewals(t *testing.T) {
 	for _, c := range []struct {
-		commands []locktable.Command
+		commands []lockcmd.Command
 		want     bool
 	}{
 		{nil, false},
-		{[]locktable.Command{&locktable.RenewSession{}}, true},
-		{[]locktable.Command{&locktable.Renew{}}, true},
-		{[]locktable.Command{&locktable.Renew{}, &locktable.Renew{}}, true},
-		{[]locktable.Command{&locktable.Renew{}, &locktable.Acquire{}}, false},
+		{[]lockcmd.Command{&lockcmd.RenewSession{}}, true},
+		{[]lockcmd.Command{&lockcmd.Renew{}}, true},
+		{[]lockcmd.Command{&lockcmd.Renew{}, &lockcmd.Renew{}}, true},
+		{[]lockcmd.Command{&lockcmd.Renew{}, &lockcmd.Acquire{}}, false},
 	} {
 		if got := laneOf(c.commands).Renewals; got != c.want {
 			t.Errorf("%#v: got %v, want %v", c.commands, got, c.want)

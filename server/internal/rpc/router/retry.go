@@ -6,7 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -23,7 +23,7 @@ const (
 // OUTCOME_UNKNOWN.
 type retrier struct {
 	router   *Router
-	commands []locktable.Command
+	commands []lockcmd.Command
 	deadline time.Time
 	backoff  time.Duration
 	// leaderChanged was obtained before the latest attempt, so a change during it is not missed.
@@ -33,7 +33,7 @@ type retrier struct {
 }
 
 // newRetrier must be called before the first attempt.
-func (r *Router) newRetrier(commands ...locktable.Command) retrier {
+func (r *Router) newRetrier(commands ...lockcmd.Command) retrier {
 	return retrier{
 		router:        r,
 		commands:      commands,

@@ -17,7 +17,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
@@ -128,7 +128,7 @@ func (r *Router) RouteOperation(ctx context.Context, id *peerv1.Identity, op *v1
 }
 
 // attemptCall sends a call to the current leader once.
-func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []locktable.Command) *peerv1.Reply {
+func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []lockcmd.Command) *peerv1.Reply {
 	switch {
 	case r.Proposer.IsLeader():
 		if r.hasStaleGroups(call.GetIdentity(), commands[0]) {

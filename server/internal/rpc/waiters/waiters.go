@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
@@ -36,7 +36,7 @@ type Config struct {
 
 // Call is an acquire or a conversion that may wait.
 type Call struct {
-	Command locktable.Command // Acquire or Convert
+	Command lockcmd.Command // Acquire or Convert
 	// AwaitRetry keeps the call parked for RetryWindow after its context ends, so that the caller
 	// can reconnect. If the request is then still waiting and has no other parked call, Await
 	// returns ErrAbandoned. It does not if this node lost leadership during the call, because the
@@ -50,9 +50,9 @@ var ErrAbandoned = fmt.Errorf("%w: caller disconnected and did not retry", propo
 
 // Response is the final outcome of a call.
 type Response struct {
-	Result locktable.Result
-	Index  uint64           // Raft index of the entry that decided the outcome
-	Time   locktable.Millis // cluster time of that entry
+	Result lockcmd.Result
+	Index  uint64         // Raft index of the entry that decided the outcome
+	Time   lockcmd.Millis // cluster time of that entry
 }
 
 // Waiters holds the parked calls of a node. It is safe for concurrent use.
@@ -65,10 +65,10 @@ type Waiters struct {
 	cfg       Config
 	submitter Submitter
 
-	mu          sync.Mutex                                   // guards the fields below and every parkedCall
-	parked      map[locktable.Index]map[*parkedCall]struct{} // by the request's arrival index; no set is empty
-	count       int                                          // total size of the sets in parked
-	stepDowns   int                                          // number of times this node lost leadership
+	mu          sync.Mutex                                 // guards the fields below and every parkedCall
+	parked      map[lockcmd.Index]map[*parkedCall]struct{} // by the request's arrival index; no set is empty
+	count       int                                        // total size of the sets in parked
+	stepDowns   int                                        // number of times this node lost leadership
 	closed      bool
 	closing     chan struct{}  // closed by Close
 	calls       sync.WaitGroup // running Await calls
@@ -78,7 +78,7 @@ type Waiters struct {
 
 // parkedCall is the state of one Await.
 type parkedCall struct {
-	arrival   locktable.Index
+	arrival   lockcmd.Index
 	stepDowns int // Waiters.stepDowns at the start of the call
 	done      chan struct{}
 	completed bool // response and err are final, and done is closed
@@ -91,7 +91,7 @@ func New(submitter Submitter, cfg Config) *Waiters {
 	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, 2*time.Second)
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Second)
 	return &Waiters{
-		cfg: cfg, submitter: submitter, parked: make(map[locktable.Index]map[*parkedCall]struct{}), closing: make(chan struct{}),
+		cfg: cfg, submitter: submitter, parked: make(map[lockcmd.Index]map[*parkedCall]struct{}), closing: make(chan struct{}),
 	}
 }
 
@@ -114,7 +114,7 @@ func (w *Waiters) Await(ctx context.Context, call Call) (Response, error) {
 	session := call.Command.Subject().Session
 	_, err := w.submitter.Submit(ctx, proposer.Batch{
 		Session:   session,
-		Commands:  []locktable.Command{call.Command},
+		Commands:  []lockcmd.Command{call.Command},
 		OnApplied: func(a proposer.Response) { w.park(pc, a) },
 	})
 	if err == nil {
@@ -154,7 +154,7 @@ func (w *Waiters) park(pc *parkedCall, response proposer.Response) {
 	if pc.completed {
 		return
 	}
-	if result.Outcome != locktable.Queued {
+	if result.Outcome != lockcmd.Queued {
 		pc.complete(Response{Result: result, Index: response.Index, Time: response.Time}, nil)
 		return
 	}
@@ -183,7 +183,7 @@ func (w *Waiters) Applied(a *journal.Entry) {
 	w.lastApplied = time.Now()
 	for i := range a.Effects.Events {
 		event := &a.Effects.Events[i]
-		if event.Kind != locktable.EventOutcome {
+		if event.Kind != lockcmd.EventOutcome {
 			continue
 		}
 		set, ok := w.parked[event.Arrival]
@@ -217,10 +217,10 @@ func (w *Waiters) Restored(journal.Snapshot) {
 
 // resultOf converts an outcome event to a result. It copies the claims and the cycle, because the
 // event is valid only until the next entry is applied.
-func resultOf(e *locktable.Event) locktable.Result {
+func resultOf(e *lockcmd.Event) lockcmd.Result {
 	grant := e.Grant
 	grant.Claims = slices.Clone(grant.Claims)
-	return locktable.Result{
+	return lockcmd.Result{
 		At: e.At, Outcome: e.Outcome, Session: e.Session, Namespace: e.Namespace, Arrival: e.Arrival,
 		SessionDeadline: grant.Deadlines.Session,
 		Grant:           grant, Ended: e.Ended, Detail: e.Detail, Cause: e.Cause, Cycle: slices.Clone(e.Cycle),

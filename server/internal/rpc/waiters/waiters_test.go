@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
@@ -54,7 +55,7 @@ func withFixture(t *testing.T, f func(*fixture)) {
 		r.log = logtest.New(r.table, observers{r.p, r.Waiters, r.hub}, latency)
 		r.p.Start(r.log)
 		r.log.Lead()
-		r.do(0, &locktable.Bootstrap{ClusterID: "test"})
+		r.do(0, &lockcmd.Bootstrap{ClusterID: "test"})
 		f(r)
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
@@ -69,31 +70,31 @@ func withFixture(t *testing.T, f func(*fixture)) {
 }
 
 // do submits one command and returns its result.
-func (r *fixture) do(session locktable.SessionID, c locktable.Command) locktable.Result {
+func (r *fixture) do(session lockcmd.SessionID, c lockcmd.Command) lockcmd.Result {
 	r.Helper()
-	a, err := r.p.Submit(r.Context(), proposer.Batch{Session: session, Commands: []locktable.Command{c}})
+	a, err := r.p.Submit(r.Context(), proposer.Batch{Session: session, Commands: []lockcmd.Command{c}})
 	if err != nil {
 		r.Fatal(err)
 	}
 	return a.Results[0]
 }
 
-func (r *fixture) open() locktable.SessionID {
+func (r *fixture) open() lockcmd.SessionID {
 	r.Helper()
-	return r.do(0, &locktable.OpenSession{Namespace: "default", TTL: 24 * 3600 * 1000}).Session
+	return r.do(0, &lockcmd.OpenSession{Namespace: "default", TTL: 24 * 3600 * 1000}).Session
 }
 
 // acquire returns an exclusive acquire with a wait limit of one hour.
-func acquire(session locktable.SessionID, request uint64, name string) *locktable.Acquire {
-	return &locktable.Acquire{
-		Caller:    locktable.Caller{Session: session, Request: request},
-		Claims:    []locktable.Claim{{Name: name, Mode: locktable.X}},
+func acquire(session lockcmd.SessionID, request uint64, name string) *lockcmd.Acquire {
+	return &lockcmd.Acquire{
+		Caller:    lockcmd.Caller{Session: session, Request: request},
+		Claims:    []lockcmd.Claim{{Name: name, Mode: lockcmd.X}},
 		WaitLimit: 3600 * 1000,
 	}
 }
 
 // sessionless returns an acquire that opens an implicit session.
-func sessionless(nonce, name string) *locktable.Acquire {
+func sessionless(nonce, name string) *lockcmd.Acquire {
 	a := acquire(0, 0, name)
 	a.Namespace, a.TTL, a.Nonce = "default", 30_000, nonce
 	return a
@@ -118,7 +119,7 @@ func (r *fixture) await(ctx context.Context, call waiters.Call) <-chan outcome {
 	return done
 }
 
-func (r *fixture) want(o outcome, want locktable.Outcome) {
+func (r *fixture) want(o outcome, want lockcmd.Outcome) {
 	r.Helper()
 	if o.err != nil {
 		r.Fatal(o.err)
@@ -140,16 +141,16 @@ func TestParkedCallCompletesWithGrantingEntry(t *testing.T) {
 	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
 		first := <-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "orders/42")})
-		r.want(first, locktable.Granted)
+		r.want(first, lockcmd.Granted)
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "orders/42")})
 		if r.Parked() != 1 {
 			t.Fatalf("Parked() = %d, want 1", r.Parked())
 		}
-		release := r.do(a, &locktable.Release{
-			Caller: locktable.Caller{Session: a, Request: 2}, Grant: first.response.Result.Grant.ID,
+		release := r.do(a, &lockcmd.Release{
+			Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: first.response.Result.Grant.ID,
 		})
 		o := <-parked
-		r.want(o, locktable.Granted)
+		r.want(o, lockcmd.Granted)
 		if o.response.Index != release.At.Entry {
 			t.Errorf("granted at index %d, want the index of the release, %d", o.response.Index, release.At.Entry)
 		}
@@ -166,23 +167,23 @@ func TestParkedCallCompletesWithGrantingEntry(t *testing.T) {
 func TestImmediateOutcomesAreNotParked(t *testing.T) {
 	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
-		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), locktable.Granted)
+		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), lockcmd.Granted)
 		try := acquire(b, 1, "x")
 		try.WaitLimit = 0
-		r.want(<-r.await(r.Context(), waiters.Call{Command: try}), locktable.Held)
-		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(99, 1, "x")}), locktable.Rejected)
+		r.want(<-r.await(r.Context(), waiters.Call{Command: try}), lockcmd.Held)
+		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(99, 1, "x")}), lockcmd.Rejected)
 	})
 }
 
 func TestWaitLimitCompletesParkedCall(t *testing.T) {
 	withFixture(t, func(r *fixture) {
 		a, b := r.open(), r.open()
-		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), locktable.Granted)
+		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(a, 1, "x")}), lockcmd.Granted)
 		start := time.Now()
 		short := acquire(b, 1, "x")
 		short.WaitLimit = 1000
 		o := <-r.await(r.Context(), waiters.Call{Command: short})
-		r.want(o, locktable.WaitLimitReached)
+		r.want(o, lockcmd.WaitLimitReached)
 		if took := o.at.Sub(start); took < time.Second-10*time.Millisecond || took > 1300*time.Millisecond {
 			t.Errorf("Await took %v, want about 1s", took)
 		}
@@ -201,8 +202,8 @@ func TestQueuedAndGrantedInOneEntry(t *testing.T) {
 		parked := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
 		retry := r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")})
 		go func() {
-			_, _ = r.p.Submit(context.Background(), proposer.Batch{Session: a, Commands: []locktable.Command{
-				&locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant},
+			_, _ = r.p.Submit(context.Background(), proposer.Batch{Session: a, Commands: []lockcmd.Command{
+				&lockcmd.Release{Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: grant},
 			}})
 		}()
 		synctest.Wait()
@@ -211,8 +212,8 @@ func TestQueuedAndGrantedInOneEntry(t *testing.T) {
 			<-p
 		}
 		o := <-parked
-		r.want(o, locktable.Granted)
-		r.want(<-retry, locktable.Granted)
+		r.want(o, lockcmd.Granted)
+		r.want(<-retry, lockcmd.Granted)
 	})
 }
 
@@ -233,9 +234,9 @@ func TestRetryParksOnSameRequest(t *testing.T) {
 		if r.Parked() != 1 {
 			t.Errorf("Parked() = %d, want 1", r.Parked())
 		}
-		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
-		r.want(<-second, locktable.Granted)
-		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")}), locktable.Granted)
+		r.do(a, &lockcmd.Release{Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: grant})
+		r.want(<-second, lockcmd.Granted)
+		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")}), lockcmd.Granted)
 	})
 }
 
@@ -248,8 +249,8 @@ func TestCancelledCallLeavesRequestQueued(t *testing.T) {
 		parked := r.await(ctx, waiters.Call{Command: acquire(b, 1, "x")})
 		cancel()
 		r.wantUnknown(<-parked)
-		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
-		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")}), locktable.Granted)
+		r.do(a, &lockcmd.Release{Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: grant})
+		r.want(<-r.await(r.Context(), waiters.Call{Command: acquire(b, 1, "x")}), lockcmd.Granted)
 	})
 }
 
@@ -285,8 +286,8 @@ func TestRequestIsAbandonedOnlyWithoutRetry(t *testing.T) {
 				t.Errorf("returned after %v with %v, want ErrAbandoned after 2s", took, o.err)
 			}
 			third := r.await(r.Context(), call) // ErrAbandoned does not itself cancel the request
-			r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
-			r.want(<-third, locktable.Granted)
+			r.do(a, &lockcmd.Release{Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: grant})
+			r.want(<-third, lockcmd.Granted)
 		})
 	}
 }
@@ -316,8 +317,8 @@ func TestOutcomeDuringRetryWindowIsReturned(t *testing.T) {
 		ctx, cancel := context.WithCancel(r.Context())
 		parked := r.await(ctx, waiters.Call{Command: sessionless("nonce", "x"), AwaitRetry: true})
 		cancel()
-		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
-		r.want(<-parked, locktable.Granted)
+		r.do(a, &lockcmd.Release{Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: grant})
+		r.want(<-parked, lockcmd.Granted)
 	})
 }
 
@@ -352,8 +353,8 @@ func TestCallStaysParkedAcrossLeaderChange(t *testing.T) {
 		time.Sleep(time.Second)
 		r.log.Lead()
 		time.Sleep(10 * time.Second)
-		r.do(a, &locktable.Release{Caller: locktable.Caller{Session: a, Request: 2}, Grant: grant})
-		r.want(<-parked, locktable.Granted)
+		r.do(a, &lockcmd.Release{Caller: lockcmd.Caller{Session: a, Request: 2}, Grant: grant})
+		r.want(<-parked, lockcmd.Granted)
 	})
 }
 
@@ -445,9 +446,9 @@ func TestConcurrentParkGrantAndCancel(t *testing.T) {
 
 // useLock retries an acquire with short timeouts until it is granted, and then releases the lock.
 // It returns 1 if the release succeeded and 0 otherwise.
-func (r *fixture) useLock(id locktable.SessionID, request uint64, delays []time.Duration) int {
+func (r *fixture) useLock(id lockcmd.SessionID, request uint64, delays []time.Duration) int {
 	ctx := context.Background()
-	var grant locktable.GrantID
+	var grant lockcmd.GrantID
 	for try := 0; grant == 0; try++ {
 		limit := delays[try%2] + latency
 		if try > 3 {
@@ -456,15 +457,15 @@ func (r *fixture) useLock(id locktable.SessionID, request uint64, delays []time.
 		short, cancel := context.WithTimeout(ctx, limit)
 		a, err := r.Await(short, waiters.Call{Command: acquire(id, request, "x")})
 		cancel()
-		if err == nil && a.Result.Outcome == locktable.Granted {
+		if err == nil && a.Result.Outcome == lockcmd.Granted {
 			grant = a.Result.Grant.ID
 		}
 	}
 	time.Sleep(delays[2])
-	a, err := r.p.Submit(ctx, proposer.Batch{Session: id, Commands: []locktable.Command{
-		&locktable.Release{Caller: locktable.Caller{Session: id, Request: request + 1}, Grant: grant},
+	a, err := r.p.Submit(ctx, proposer.Batch{Session: id, Commands: []lockcmd.Command{
+		&lockcmd.Release{Caller: lockcmd.Caller{Session: id, Request: request + 1}, Grant: grant},
 	}})
-	if err != nil || a.Results[0].Outcome != locktable.Done {
+	if err != nil || a.Results[0].Outcome != lockcmd.Done {
 		return 0
 	}
 	return 1

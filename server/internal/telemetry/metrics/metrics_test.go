@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
@@ -21,7 +21,7 @@ func TestScrapeReportsCountersAndCurrentState(t *testing.T) {
 	m.Called("SessionService/Events", "unavailable", time.Hour)
 	m.Parked(2)
 	m.Parked(-1)
-	m.Applied(&journal.Entry{Commands: make([]locktable.Command, 7)})
+	m.Applied(&journal.Entry{Commands: make([]lockcmd.Command, 7)})
 	state.Waiting, state.Freezes = 4, 5
 	state.SuspectedInOneSession, state.SuspectedBetweenSessions = 6, 7
 

@@ -7,16 +7,16 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-func (t *Tracer) commandAttributes(command locktable.Command) []attribute.KeyValue {
+func (t *Tracer) commandAttributes(command lockcmd.Command) []attribute.KeyValue {
 	out := []attribute.KeyValue{attribute.String("holdfast.command", command.Kind())}
 	if principal, _ := command.Sender(); principal != "" {
 		out = append(out, attribute.String("holdfast.principal", principal))
 	}
 	name := command.Subject().Name
-	if acquire, ok := command.(*locktable.Acquire); ok && len(acquire.Claims) > 0 {
+	if acquire, ok := command.(*lockcmd.Acquire); ok && len(acquire.Claims) > 0 {
 		name = acquire.Claims[0].Name
 	}
 	return t.appendName(out, "holdfast.lock", name)
@@ -30,18 +30,18 @@ func (t *Tracer) appendName(out []attribute.KeyValue, key, name string) []attrib
 	return append(out, attribute.String(key, strings.Clone(name))) // A substring could retain a log entry.
 }
 
-func requestAttributes(result *locktable.Result) []attribute.KeyValue {
+func requestAttributes(result *lockcmd.Result) []attribute.KeyValue {
 	var out []attribute.KeyValue
 	if result.Session != 0 {
 		out = append(out, session("holdfast.session", result.Session), attribute.String("holdfast.namespace", result.Namespace))
 	}
-	if result.First != 0 || result.Outcome == locktable.Queued && result.Arrival != result.At {
+	if result.First != 0 || result.Outcome == lockcmd.Queued && result.Arrival != result.At {
 		out = append(out, attribute.Bool("holdfast.replayed", true))
 	}
 	return out
 }
 
-func outcomeAttributes(result *locktable.Result) []attribute.KeyValue {
+func outcomeAttributes(result *lockcmd.Result) []attribute.KeyValue {
 	out := []attribute.KeyValue{outcome(activity.ResultName(result)), logIndex(result.At.Entry)}
 	if grant := result.Grant; grant.ID != 0 {
 		out = append(out, attribute.Int64("holdfast.grant", int64(grant.ID)), attribute.Int64("holdfast.token", int64(grant.Token)))
@@ -50,7 +50,7 @@ func outcomeAttributes(result *locktable.Result) []attribute.KeyValue {
 }
 
 // queueAttributes describes the queue and the first blocker at the start of a wait.
-func (t *Tracer) queueAttributes(result *locktable.Result) []attribute.KeyValue {
+func (t *Tracer) queueAttributes(result *lockcmd.Result) []attribute.KeyValue {
 	out := []attribute.KeyValue{
 		attribute.Int("holdfast.queue.position", result.Position), attribute.Int("holdfast.blockers", result.BlockersTotal),
 	}
@@ -69,7 +69,7 @@ func (t *Tracer) queueAttributes(result *locktable.Result) []attribute.KeyValue 
 }
 
 // session uses a string, because OpenTelemetry has no unsigned integers.
-func session(key string, id locktable.SessionID) attribute.KeyValue {
+func session(key string, id lockcmd.SessionID) attribute.KeyValue {
 	return attribute.String(key, strconv.FormatUint(uint64(id), 10))
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
@@ -20,7 +20,7 @@ const maxWaits = 4096
 
 // Bind associates the traced operations in ctx with the commands of their call. The Proposer can
 // then find them even after a rate limit has removed other commands.
-func (t *Tracer) Bind(ctx context.Context, commands ...locktable.Command) context.Context {
+func (t *Tracer) Bind(ctx context.Context, commands ...lockcmd.Command) context.Context {
 	ops := slices.Clone(t.operations(ctx))
 	if len(ops) == 0 {
 		return ctx
@@ -49,8 +49,8 @@ type commit struct {
 // grantChange matches a command with its event. The position alone is ambiguous, because an entry's
 // expirations share the position of its first command.
 type grantChange struct {
-	at    locktable.Index
-	grant locktable.GrantID
+	at    lockcmd.Index
+	grant lockcmd.GrantID
 }
 
 // Submit is proposer.Proposer.Submit. It traces the commands that Bind has recorded in ctx.
@@ -99,7 +99,7 @@ func (p Proposer) submitTraced(ctx context.Context, batch proposer.Batch, ops []
 
 // committed links a command to its entry, and starts its wait span if it was queued. It runs on the
 // apply goroutine before Applied, because the same entry may end the wait.
-func (t *Tracer) committed(c commit, command locktable.Command, response proposer.Response) {
+func (t *Tracer) committed(c commit, command lockcmd.Command, response proposer.Response) {
 	result := &response.Results[c.index]
 	if result.At.Entry != response.Index {
 		return // The batch was split, and the end of this command's wait may already have passed.
@@ -110,11 +110,11 @@ func (t *Tracer) committed(c commit, command locktable.Command, response propose
 		t.entry = t.start(trace.SpanContext{}, "holdfast log entry", trace.WithTimestamp(response.ProposedAt))
 	}
 	link(c.span, t.entry)
-	if grant := command.Subject().Grant; grant != 0 && result.Outcome != locktable.Rejected {
+	if grant := command.Subject().Grant; grant != 0 && result.Outcome != lockcmd.Rejected {
 		t.commits[grantChange{result.At, grant}] = c.span.SpanContext()
 	}
 	switch {
-	case result.Outcome != locktable.Queued:
+	case result.Outcome != lockcmd.Queued:
 	case t.waits[result.Arrival] != nil: // a retry
 	case len(t.waits) == maxWaits:
 		t.waitsOverLimit.Inc()
@@ -135,7 +135,7 @@ func (t *Tracer) Applied(a *journal.Entry) {
 	var cause grantChange // the latest event of a traced command
 	for i := 0; i < len(a.Effects.Events) && len(t.waits) > 0; i++ {
 		event := &a.Effects.Events[i]
-		if event.Kind == locktable.EventOutcome {
+		if event.Kind == lockcmd.EventOutcome {
 			t.endWait(event, cause)
 		} else if change := (grantChange{event.At, event.Grant.ID}); t.commits[change].IsValid() {
 			cause = change
@@ -150,7 +150,7 @@ func (t *Tracer) Applied(a *journal.Entry) {
 }
 
 // endWait requires t.mu.
-func (t *Tracer) endWait(event *locktable.Event, cause grantChange) {
+func (t *Tracer) endWait(event *lockcmd.Event, cause grantChange) {
 	span := t.waits[event.Arrival]
 	if span == nil {
 		return
@@ -159,7 +159,7 @@ func (t *Tracer) endWait(event *locktable.Event, cause grantChange) {
 	if cause.at == event.At {
 		span.AddLink(trace.Link{SpanContext: t.commits[cause]})
 	}
-	span.SetAttributes(outcomeAttributes(&locktable.Result{At: event.At, Outcome: event.Outcome, Grant: event.Grant})...)
+	span.SetAttributes(outcomeAttributes(&lockcmd.Result{At: event.At, Outcome: event.Outcome, Grant: event.Grant})...)
 	span.End()
 }
 

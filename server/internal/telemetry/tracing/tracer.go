@@ -29,7 +29,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // maxContextBytes bounds each of traceparent and tracestate.
@@ -68,7 +68,7 @@ type Tracer struct {
 	mu      sync.Mutex                        // guards the fields below
 	entry   trace.Span                        // of the entry being applied, if it has a traced command
 	commits map[grantChange]trace.SpanContext // its traced commands that changed or ended a grant
-	waits   map[locktable.Index]trace.Span    // by arrival; at most maxWaits
+	waits   map[lockcmd.Index]trace.Span      // by arrival; at most maxWaits
 }
 
 // New returns a Tracer that owns provider.
@@ -89,7 +89,7 @@ func New(provider Provider, config Config, logger *slog.Logger) *Tracer {
 		waitsOverLimit: skipped.WithLabelValues("waits"),
 
 		commits: map[grantChange]trace.SpanContext{},
-		waits:   map[locktable.Index]trace.Span{},
+		waits:   map[lockcmd.Index]trace.Span{},
 	}
 }
 
@@ -111,7 +111,7 @@ func (t *Tracer) Close(ctx context.Context) {
 type operation struct {
 	index   int // in an Execute request; 0 in any other
 	span    trace.Span
-	command locktable.Command // set by Bind
+	command lockcmd.Command // set by Bind
 }
 
 type operationsKey struct{}

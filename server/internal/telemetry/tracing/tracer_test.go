@@ -17,6 +17,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer/logtest"
 )
@@ -111,7 +112,7 @@ type leader struct {
 	Proposer
 	t     *testing.T
 	spans *tracetest.SpanRecorder
-	held  locktable.Result
+	held  lockcmd.Result
 }
 
 func (l *leader) Applied(a *journal.Entry) {
@@ -128,21 +129,21 @@ func withLeader(t *testing.T, lockNames bool, test func(*leader)) {
 		defer l.Close(t.Context())
 		l.Start(log)
 		log.Lead()
-		l.submit(t.Context(), &locktable.Bootstrap{ClusterID: "test"})
-		l.held = l.submit(t.Context(), &locktable.OpenSession{Namespace: "default", TTL: 60_000})
+		l.submit(t.Context(), &lockcmd.Bootstrap{ClusterID: "test"})
+		l.held = l.submit(t.Context(), &lockcmd.OpenSession{Namespace: "default", TTL: 60_000})
 		l.held = l.submit(t.Context(), l.acquire(1))
 		test(l)
 	})
 }
 
-func (l *leader) acquire(request uint64) *locktable.Acquire {
-	return &locktable.Acquire{
-		Caller: locktable.Caller{Session: l.held.Session, Request: request}, Owner: fmt.Sprint("secret-", request),
-		Claims: []locktable.Claim{{Name: "secret", Mode: locktable.X}}, WaitLimit: 5000,
+func (l *leader) acquire(request uint64) *lockcmd.Acquire {
+	return &lockcmd.Acquire{
+		Caller: lockcmd.Caller{Session: l.held.Session, Request: request}, Owner: fmt.Sprint("secret-", request),
+		Claims: []lockcmd.Claim{{Name: "secret", Mode: lockcmd.X}}, WaitLimit: 5000,
 	}
 }
 
-func (l *leader) submit(ctx context.Context, commands ...locktable.Command) locktable.Result {
+func (l *leader) submit(ctx context.Context, commands ...lockcmd.Command) lockcmd.Result {
 	response, err := l.Submit(ctx, proposer.Batch{Commands: commands})
 	if err != nil {
 		l.t.Fatal(err)
@@ -152,7 +153,7 @@ func (l *leader) submit(ctx context.Context, commands ...locktable.Command) lock
 }
 
 // trace returns a context in which the commands belong to traces 1, 2 and so on.
-func (l *leader) trace(commands ...locktable.Command) context.Context {
+func (l *leader) trace(commands ...lockcmd.Command) context.Context {
 	var parents []string
 	for i := range commands {
 		parents = append(parents, traceparent(i+1, 1))
@@ -190,7 +191,7 @@ func describe(s sdktrace.ReadOnlySpan) []string {
 func TestOperationsInOneEntryKeepTheirTraces(t *testing.T) {
 	withLeader(t, true, func(l *leader) {
 		throttled, waiter := l.acquire(2), l.acquire(3)
-		release := &locktable.Release{Caller: locktable.Caller{Session: l.held.Session}, Grant: l.held.Grant.ID}
+		release := &lockcmd.Release{Caller: lockcmd.Caller{Session: l.held.Session}, Grant: l.held.Grant.ID}
 		l.submit(l.trace(throttled, waiter, release), waiter, release)
 		l.expect("holdfast log entry", "2ms", "batch.size=2", "link=2", "link=3")
 		l.expect("holdfast wait", "trace=2", "link=3", "outcome=GRANTED", "lock=secret", "queue.position=1",
@@ -200,7 +201,7 @@ func TestOperationsInOneEntryKeepTheirTraces(t *testing.T) {
 
 func TestRetryKeepsOneWaitSpan(t *testing.T) {
 	withLeader(t, true, func(l *leader) {
-		for _, waiter := range []locktable.Command{l.acquire(2), l.acquire(2)} {
+		for _, waiter := range []lockcmd.Command{l.acquire(2), l.acquire(2)} {
 			l.submit(l.trace(waiter), waiter)
 			time.Sleep(3 * time.Second)
 		}
@@ -214,9 +215,9 @@ func TestRetryKeepsOneWaitSpan(t *testing.T) {
 func TestOpenWaitsAreBounded(t *testing.T) {
 	withLeader(t, true, func(l *leader) {
 		for i := range uint32(maxWaits - 1) {
-			l.Tracer.waits[locktable.Index{Offset: i}] = nil
+			l.Tracer.waits[lockcmd.Index{Offset: i}] = nil
 		}
-		waiters := []locktable.Command{l.acquire(2), l.acquire(3)}
+		waiters := []lockcmd.Command{l.acquire(2), l.acquire(3)}
 		l.submit(l.trace(waiters...), waiters...)
 		time.Sleep(6 * time.Second)
 		l.expect("holdfast wait", "trace=1")

@@ -10,17 +10,17 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-const current = locktable.MaxSemanticsVersion
+const current = lockcmd.MaxSemanticsVersion
 
 // nextRelease lists edits to package locktable that add a semantics version and a replicated field, as a
 // release would. Once that version is active, snapshots and state hashes differ from this build's.
 var nextRelease = []struct{ file, after, insert string }{
-	{"version.go", fmt.Sprint("const MaxSemanticsVersion = version", current), " + 1"},
+	{"lockcmd/version.go", fmt.Sprint("const MaxSemanticsVersion = Version", current), " + 1"},
 	{"state_extension.go", "\n\tfirstUnknownTag", " = extNext + 1\nextNext extensionTag = iota"},
-	{"state_encode.go", "e.extension(extMemoryFull, g.memoryFull)", "\ne.extension(extNext, g.version == MaxSemanticsVersion)"},
+	{"state_encode.go", "e.extension(extMemoryFull, g.memoryFull)", "\ne.extension(extNext, g.version == lockcmd.MaxSemanticsVersion)"},
 	{"state_decode.go", "g.memoryFull = d.extension(extMemoryFull)", "\nd.extension(extNext)"},
 }
 
@@ -35,7 +35,7 @@ func buildNextRelease(t *testing.T) string {
 		if n := strings.Count(string(source), edit.after); n != 1 {
 			t.Fatalf("%s contains %q %d times, want once", edit.file, edit.after, n)
 		}
-		replace[path] = filepath.Join(dir, edit.file)
+		replace[path] = filepath.Join(dir, filepath.Base(edit.file))
 		check(t, os.WriteFile(replace[path], []byte(strings.Replace(string(source), edit.after, edit.after+edit.insert, 1)), 0o600))
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})

@@ -12,7 +12,7 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
 
@@ -117,7 +117,7 @@ func Blocker(b *holdfastv1.Blocker) string {
 // GracePeriod describes the grace period. reason is empty if the server does not report one.
 func GracePeriod(reason string, remaining *durationpb.Duration) string {
 	return fmt.Sprintf("grace period: %s, so no locks are granted for another %s",
-		Printable(cmp.Or(reason, activity.GraceReason(locktable.GraceAfterRecovery))), Duration(remaining))
+		Printable(cmp.Or(reason, activity.GraceReason(lockcmd.GraceAfterRecovery))), Duration(remaining))
 }
 
 // Cycle formats a deadlock as "s1 waits for b (X); s2 waits for a (X)".

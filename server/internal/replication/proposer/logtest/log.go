@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 )
 
 // Table is the state machine behind the log.
 type Table interface {
 	proposer.Table
-	Apply(locktable.Batch) locktable.Effects
+	Apply(lockcmd.Batch) lockcmd.Effects
 }
 
 // Log simulates the Raft log of node "n1". It is safe for concurrent use.
@@ -139,7 +139,7 @@ func (l *Log) apply(f *future) {
 	l.entries = slices.Delete(l.entries, 0, 1)
 	l.index++
 	e := f.entry
-	effects := l.table.Apply(locktable.Batch{
+	effects := l.table.Apply(lockcmd.Batch{
 		Index: l.index, Stamp: e.Stamp, Version: e.Version, Commands: e.Commands,
 	})
 	l.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -20,7 +20,7 @@ type sender struct {
 	groups    []string
 }
 
-func (e *encoder) writeSender(m *logv1.Command, c locktable.Command) {
+func (e *encoder) writeSender(m *logv1.Command, c lockcmd.Command) {
 	principal, groups := c.Sender()
 	if principal == e.sender.principal && slices.Equal(groups, e.sender.groups) {
 		return

@@ -5,15 +5,15 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-15.2: every command keeps its own sender, although the log stores only the changes.
 func TestSenderIsStoredOncePerRun(t *testing.T) {
 	const principal = "oidc:corp:billing"
-	member := &locktable.RevokeGrant{Principal: principal, Groups: []string{"group:corp:ops"}}
-	other := &locktable.RevokeGrant{Principal: principal}
-	want := Entry{Version: 1, Commands: []locktable.Command{member, member, member, other, other, &locktable.RevokeGrant{}, member}}
+	member := &lockcmd.RevokeGrant{Principal: principal, Groups: []string{"group:corp:ops"}}
+	other := &lockcmd.RevokeGrant{Principal: principal}
+	want := Entry{Version: 1, Commands: []lockcmd.Command{member, member, member, other, other, &lockcmd.RevokeGrant{}, member}}
 	frame, err := Encode(want)
 	if n := bytes.Count(frame, []byte(principal)); err != nil || n != 3 {
 		t.Errorf("the entry has %d copies of the principal, want 3 (%v)", n, err)

@@ -13,7 +13,7 @@ import (
 	"hash/crc32"
 
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -24,9 +24,9 @@ type Entry struct {
 	// Version is the semantics version under which the entry is applied.
 	Version uint32
 	// Stamp is the cluster time proposed by the leader.
-	Stamp locktable.Millis
+	Stamp lockcmd.Millis
 	// Commands are applied in order.
-	Commands []locktable.Command
+	Commands []lockcmd.Command
 }
 
 const (
@@ -75,9 +75,9 @@ func (d *Decoder) Decode(frame []byte) (Entry, error) {
 	var m logv1.Entry
 	err := m.UnmarshalVT(body)
 	// Check the version first, so that a newer entry is never reported as corrupt.
-	if m.SemanticsVersion > locktable.MaxSemanticsVersion {
+	if m.SemanticsVersion > lockcmd.MaxSemanticsVersion {
 		return Entry{}, datadir.UnsupportedVersionf("entry has semantics version %d, but this version supports up to %d",
-			m.SemanticsVersion, locktable.MaxSemanticsVersion)
+			m.SemanticsVersion, lockcmd.MaxSemanticsVersion)
 	}
 	if err != nil {
 		return Entry{}, datadir.Corruptionf("malformed entry: %w", err)

@@ -21,35 +21,36 @@ import (
 
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
 // allCommands has one value of each command type, in declaration order.
-var allCommands = []locktable.Command{
-	&locktable.Bootstrap{}, &locktable.OpenSession{}, &locktable.RenewSession{}, &locktable.CloseSession{},
-	&locktable.Acquire{}, &locktable.Release{}, &locktable.Convert{}, &locktable.Renew{}, &locktable.Cancel{},
-	&locktable.RequestRelease{}, &locktable.ClearTombstone{}, &locktable.Freeze{}, &locktable.Thaw{},
-	&locktable.RevokeGrant{}, &locktable.RevokeSession{}, &locktable.SetLimits{}, &locktable.SetSemantics{},
-	&locktable.BeginTerm{}, &locktable.EndGrace{}, &locktable.Recover{}, &locktable.SetMemoryFull{}, &locktable.SetCapacity{},
-	&locktable.SetPolicy{}, &locktable.CreateToken{}, &locktable.RevokeToken{}, &locktable.RecordAction{},
-	&locktable.EnableSharding{}, &locktable.AttachDirectory{}, &locktable.SetPlacement{}, &locktable.ImportTombstones{}, &locktable.Reconcile{},
-	&locktable.UpdateDirectory{}, &locktable.SyncTokens{},
+var allCommands = []lockcmd.Command{
+	&lockcmd.Bootstrap{}, &lockcmd.OpenSession{}, &lockcmd.RenewSession{}, &lockcmd.CloseSession{},
+	&lockcmd.Acquire{}, &lockcmd.Release{}, &lockcmd.Convert{}, &lockcmd.Renew{}, &lockcmd.Cancel{},
+	&lockcmd.RequestRelease{}, &lockcmd.ClearTombstone{}, &lockcmd.Freeze{}, &lockcmd.Thaw{},
+	&lockcmd.RevokeGrant{}, &lockcmd.RevokeSession{}, &lockcmd.SetLimits{}, &lockcmd.SetSemantics{},
+	&lockcmd.BeginTerm{}, &lockcmd.EndGrace{}, &lockcmd.Recover{}, &lockcmd.SetMemoryFull{}, &lockcmd.SetCapacity{},
+	&lockcmd.SetPolicy{}, &lockcmd.CreateToken{}, &lockcmd.RevokeToken{}, &lockcmd.RecordAction{},
+	&lockcmd.EnableSharding{}, &lockcmd.AttachDirectory{}, &lockcmd.SetPlacement{}, &lockcmd.ImportTombstones{}, &lockcmd.Reconcile{},
+	&lockcmd.UpdateDirectory{}, &lockcmd.SyncTokens{},
 }
 
 func TestEveryCommandIsCovered(t *testing.T) {
-	source, err := os.ReadFile("../../../locktable/command_methods.go")
+	source, err := os.ReadFile("../../../locktable/lockcmd/command_methods.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var declared, tried []string
-	for _, m := range regexp.MustCompile(`(?m)^func \(c \*(\w+)\) apply\(`).FindAllStringSubmatch(string(source), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^func \(c \*(\w+)\) isCommand\(`).FindAllStringSubmatch(string(source), -1) {
 		declared = append(declared, m[1])
 	}
 	for _, c := range allCommands {
 		tried = append(tried, reflect.TypeOf(c).Elem().Name())
 	}
 	if !slices.Equal(declared, tried) {
-		t.Errorf("allCommands has %v, but locktable declares %v", tried, declared)
+		t.Errorf("allCommands has %v, but lockcmd declares %v", tried, declared)
 	}
 }
 
@@ -85,8 +86,8 @@ func fill(v reflect.Value, next *int64) {
 		v.SetUint(math.MaxUint32 - uint64(*next))
 	case reflect.Uint8: // Mode, DeadlockAction
 		n := uint64(1)
-		if v.Type() == reflect.TypeFor[locktable.Mode]() {
-			n = uint64(*next)%uint64(locktable.X) + 1
+		if v.Type() == reflect.TypeFor[lockcmd.Mode]() {
+			n = uint64(*next)%uint64(lockcmd.X) + 1
 		}
 		v.SetUint(n)
 	default:
@@ -94,7 +95,7 @@ func fill(v reflect.Value, next *int64) {
 	}
 }
 
-func filled(c locktable.Command, seed int64) locktable.Command {
+func filled(c lockcmd.Command, seed int64) lockcmd.Command {
 	v := reflect.New(reflect.TypeOf(c).Elem())
 	fill(v.Elem(), &seed)
 	return decodable(v)
@@ -102,14 +103,14 @@ func filled(c locktable.Command, seed int64) locktable.Command {
 
 // decodable returns the command that v points to, with any semantics version or grace cause lowered to one that
 // Decode accepts.
-func decodable(v reflect.Value) locktable.Command {
-	if c, ok := v.Interface().(*locktable.SetSemantics); ok {
-		c.Version = min(c.Version, locktable.MaxSemanticsVersion)
+func decodable(v reflect.Value) lockcmd.Command {
+	if c, ok := v.Interface().(*lockcmd.SetSemantics); ok {
+		c.Version = min(c.Version, lockcmd.MaxSemanticsVersion)
 	}
-	if c, ok := v.Interface().(*locktable.BeginTerm); ok {
-		c.StartGrace = min(c.StartGrace, locktable.GraceAfterRevert)
+	if c, ok := v.Interface().(*lockcmd.BeginTerm); ok {
+		c.StartGrace = min(c.StartGrace, lockcmd.GraceAfterRevert)
 	}
-	return v.Interface().(locktable.Command)
+	return v.Interface().(lockcmd.Command)
 }
 
 func roundTrip(t *testing.T, e Entry) Entry {
@@ -126,16 +127,16 @@ func roundTrip(t *testing.T, e Entry) Entry {
 }
 
 func TestRoundTripAllFields(t *testing.T) {
-	var all []locktable.Command
+	var all []lockcmd.Command
 	for i, c := range allCommands {
-		want := Entry{Proposal: math.MaxUint64 - uint64(i), Version: locktable.MaxSemanticsVersion, Stamp: math.MaxInt64,
-			Commands: []locktable.Command{filled(c, int64(i*50))}}
+		want := Entry{Proposal: math.MaxUint64 - uint64(i), Version: lockcmd.MaxSemanticsVersion, Stamp: math.MaxInt64,
+			Commands: []lockcmd.Command{filled(c, int64(i*50))}}
 		if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 		all = append(all, want.Commands[0])
 	}
-	want := Entry{Proposal: 1, Version: locktable.MaxSemanticsVersion, Stamp: 5, Commands: all}
+	want := Entry{Proposal: 1, Version: lockcmd.MaxSemanticsVersion, Stamp: 5, Commands: all}
 	if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 		t.Errorf("all commands in one entry: got %+v, want %+v", got, want)
 	}
@@ -149,7 +150,7 @@ func TestRoundTripSingleField(t *testing.T) {
 			seed := int64(40)
 			fill(v.Elem().FieldByIndex(path), &seed)
 			command := decodable(v)
-			want := Entry{Version: command.MinVersion(), Commands: []locktable.Command{command}}
+			want := Entry{Version: command.MinVersion(), Commands: []lockcmd.Command{command}}
 			if got := roundTrip(t, want); !reflect.DeepEqual(got, want) {
 				t.Errorf("got %+v, want %+v", got.Commands[0], want.Commands[0])
 			}
@@ -175,7 +176,7 @@ func TestRoundTripEmptyEntry(t *testing.T) {
 }
 
 func TestDecodeDetectsBitFlipsAndTruncation(t *testing.T) {
-	frame, err := Encode(Entry{Version: 1, Commands: []locktable.Command{filled(&locktable.Acquire{}, 1)}})
+	frame, err := Encode(Entry{Version: 1, Commands: []lockcmd.Command{filled(&lockcmd.Acquire{}, 1)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +195,7 @@ func TestDecodeDetectsBitFlipsAndTruncation(t *testing.T) {
 }
 
 func TestDecodeReportsNewerVersionAsUnsupported(t *testing.T) {
-	later, err := Encode(Entry{Version: locktable.MaxSemanticsVersion + 1})
+	later, err := Encode(Entry{Version: lockcmd.MaxSemanticsVersion + 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,8 +204,8 @@ func TestDecodeReportsNewerVersionAsUnsupported(t *testing.T) {
 		t.Fatal(err)
 	}
 	frame[0]++
-	upgrade, err := Encode(Entry{Version: 1, Commands: []locktable.Command{
-		&locktable.SetSemantics{Version: locktable.MaxSemanticsVersion + 1},
+	upgrade, err := Encode(Entry{Version: 1, Commands: []lockcmd.Command{
+		&lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion + 1},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -277,7 +278,7 @@ func TestFieldsMapToMatchingProtoFields(t *testing.T) {
 			v, name := reflect.New(typ), typ.FieldByIndex(path).Name
 			fill(v.Elem().FieldByIndex(path), new(int64))
 			var m logv1.Command
-			new(encoder).command(&m, v.Interface().(locktable.Command))
+			new(encoder).command(&m, v.Interface().(lockcmd.Command))
 			message := m.ProtoReflect()
 			inner := message.Get(message.WhichOneof(message.Descriptor().Oneofs().Get(0))).Message()
 			if fence := inner.Descriptor().Fields().ByName("fence"); typ.Field(path[0]).Name == "Guard" {
@@ -300,11 +301,11 @@ func TestFieldsMapToMatchingProtoFields(t *testing.T) {
 
 // Round trips cannot detect a change to the on-disk format, so this test spells out the bytes.
 func TestGoldenEncoding(t *testing.T) {
-	release := func(session locktable.SessionID, request uint64) locktable.Command {
-		return &locktable.Release{Caller: locktable.Caller{Session: session, Request: request, Acked: 4}, Grant: 9}
+	release := func(session lockcmd.SessionID, request uint64) lockcmd.Command {
+		return &lockcmd.Release{Caller: lockcmd.Caller{Session: session, Request: request, Acked: 4}, Grant: 9}
 	}
-	e := Entry{Commands: []locktable.Command{
-		release(5, 7), &locktable.RenewSession{Session: 6}, release(5, 8), release(6, 8),
+	e := Entry{Commands: []lockcmd.Command{
+		release(5, 7), &lockcmd.RenewSession{Session: 6}, release(5, 8), release(6, 8),
 	}}
 	want := framed([]byte{
 		0x1a, 10, 0x32, 8, 0x08, 5, 0x10, 7, 0x18, 4, 0x20, 9,
@@ -321,7 +322,7 @@ func TestGoldenEncoding(t *testing.T) {
 }
 
 func randomEntry(random *rand.Rand) Entry {
-	e := Entry{Proposal: random.Uint64(), Version: random.Uint32N(locktable.MaxSemanticsVersion + 1), Stamp: random.Int64()}
+	e := Entry{Proposal: random.Uint64(), Version: random.Uint32N(lockcmd.MaxSemanticsVersion + 1), Stamp: random.Int64()}
 	for range random.IntN(100) {
 		c := reflect.New(reflect.TypeOf(allCommands[random.IntN(len(allCommands))]).Elem())
 		randomFields(random, c.Elem())
@@ -368,9 +369,9 @@ func randomFields(random *rand.Rand, v reflect.Value) {
 	case reflect.Uint64, reflect.Uint32:
 		v.SetUint(bits << (64 - v.Type().Bits()) >> (64 - v.Type().Bits()))
 	case reflect.Uint8: // Mode, DeadlockAction
-		highest := uint64(locktable.X)
-		if v.Type() == reflect.TypeFor[locktable.DeadlockAction]() {
-			highest = uint64(locktable.ReleaseOwner)
+		highest := uint64(lockcmd.X)
+		if v.Type() == reflect.TypeFor[lockcmd.DeadlockAction]() {
+			highest = uint64(lockcmd.ReleaseOwner)
 		}
 		v.SetUint(bits % (highest + 1))
 	default:
@@ -379,7 +380,7 @@ func randomFields(random *rand.Rand, v reflect.Value) {
 }
 
 func TestInvalidUTF8IsRejected(t *testing.T) {
-	bad := Entry{Version: 1, Commands: []locktable.Command{&locktable.RevokeGrant{Reason: "a\xffb"}}}
+	bad := Entry{Version: 1, Commands: []lockcmd.Command{&lockcmd.RevokeGrant{Reason: "a\xffb"}}}
 	if frame, err := Encode(bad); err == nil {
 		t.Errorf("Encode = %x, want an error", frame)
 	}
@@ -389,7 +390,7 @@ func TestInvalidUTF8IsRejected(t *testing.T) {
 }
 
 func TestDecodeSkipsUnknownFieldsButRejectsUnknownCommands(t *testing.T) {
-	want := Entry{Version: 1, Commands: []locktable.Command{&locktable.RenewSession{Principal: "p", Session: 9}}}
+	want := Entry{Version: 1, Commands: []lockcmd.Command{&lockcmd.RenewSession{Principal: "p", Session: 9}}}
 	group := []byte{0xa3, 0x06, 0x08, 1, 0xa4, 0x06} // field 100, encoded as a group
 	renewal := append([]byte{0x1a, 0, 0x1a, 4, 0x08, 9, 0x20, 7, 0x0a, 1, 'p', 0xad, 0x06, 1, 2, 3, 4}, group...)
 	renewal[1] = byte(len(renewal) - 2)
@@ -424,7 +425,7 @@ func TestDecodeRejectsLongInvalidEntry(t *testing.T) {
 // match what stock protobuf decodes. The two parsers differ in which malformed input they accept.
 func FuzzDecode(f *testing.F) {
 	for i, c := range allCommands {
-		frame, err := Encode(Entry{Version: 1, Commands: []locktable.Command{filled(c, int64(i))}})
+		frame, err := Encode(Entry{Version: 1, Commands: []lockcmd.Command{filled(c, int64(i))}})
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -494,24 +495,24 @@ func bench(b *testing.B, name string, commands int, do func() (any, error)) {
 func benchEntry(n int) Entry {
 	e := Entry{Version: 1, Stamp: 1_000_000}
 	for i := range n / 2 {
-		caller := locktable.Caller{Principal: "anonymous", Session: 17, Request: uint64(1000 + i), Acked: 990}
+		caller := lockcmd.Caller{Principal: "anonymous", Session: 17, Request: uint64(1000 + i), Acked: 990}
 		e.Commands = append(e.Commands,
-			&locktable.Acquire{Caller: caller, Owner: "7", WaitLimit: 5000,
-				Claims: []locktable.Claim{{Name: "orders/12345678", Mode: locktable.X}}},
-			&locktable.Release{Caller: caller, Grant: 1<<48 + locktable.GrantID(i)})
+			&lockcmd.Acquire{Caller: caller, Owner: "7", WaitLimit: 5000,
+				Claims: []lockcmd.Claim{{Name: "orders/12345678", Mode: lockcmd.X}}},
+			&lockcmd.Release{Caller: caller, Grant: 1<<48 + lockcmd.GrantID(i)})
 	}
 	return e
 }
 
 // futureCommand uses a feature of semantics version 2.
-type futureCommand struct{ locktable.Command }
+type futureCommand struct{ lockcmd.Command }
 
 func (futureCommand) MinVersion() uint32 { return 2 }
 
 // HF-10.7: a node that knows only version 1 reaches the same results and state as a newer one.
 func TestCommandAboveEntryVersionIsRejectedByOlderNodes(t *testing.T) {
-	open := &locktable.OpenSession{Namespace: locktable.DefaultNamespace, TTL: 1000}
-	commands := []locktable.Command{futureCommand{open}, open}
+	open := &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 1000}
+	commands := []lockcmd.Command{futureCommand{open}, open}
 	frame, err := Encode(Entry{Version: 1, Commands: commands})
 	if err != nil {
 		t.Fatal(err)
@@ -521,9 +522,9 @@ func TestCommandAboveEntryVersionIsRejectedByOlderNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	older, newer := locktable.New(), locktable.New()
-	got := older.Apply(locktable.Batch{Index: 1, Version: 1, Commands: decoded.Commands}).Results
-	want := newer.Apply(locktable.Batch{Index: 1, Version: 1, Commands: commands}).Results
-	if !reflect.DeepEqual(got, want) || got[0].Rejection != locktable.InvalidVersion || got[1].Outcome != locktable.Done { //nolint:govet // Result.Err is nil here
+	got := older.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: decoded.Commands}).Results
+	want := newer.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: commands}).Results
+	if !reflect.DeepEqual(got, want) || got[0].Rejection != lockcmd.InvalidVersion || got[1].Outcome != lockcmd.Done { //nolint:govet // Result.Err is nil here
 		t.Errorf("results = %+v, want %+v with only the first command rejected", got, want)
 	}
 	if older.Hash() != newer.Hash() {

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // encoder converts lock table commands to log messages. It is the inverse of Decoder.
@@ -34,39 +34,39 @@ func (e *encoder) entry(entry Entry) (*logv1.Entry, error) {
 // A command that needs a higher version must stay out of the log (HF-10.7). During a rolling upgrade,
 // new nodes would reject it, while old nodes would skip its unknown fields and apply it. It is
 // replaced by a command that every build rejects with InvalidVersion.
-func forVersion(c locktable.Command, version uint32) locktable.Command {
+func forVersion(c lockcmd.Command, version uint32) lockcmd.Command {
 	if c != nil && c.MinVersion() > max(version, 1) {
-		return &locktable.SetSemantics{Version: 0}
+		return &lockcmd.SetSemantics{Version: 0}
 	}
 	return c
 }
 
-func (e *encoder) command(m *logv1.Command, command locktable.Command) {
+func (e *encoder) command(m *logv1.Command, command lockcmd.Command) {
 	switch c := command.(type) {
-	case *locktable.Bootstrap:
+	case *lockcmd.Bootstrap:
 		m.Command = &logv1.Command_Bootstrap{Bootstrap: &logv1.Bootstrap{
 			ClusterId:  e.str(c.ClusterID),
 			SessionKey: c.SessionKey,
 			TokenFloor: c.TokenFloor,
 		}}
-	case *locktable.OpenSession:
+	case *lockcmd.OpenSession:
 		m.Command = &logv1.Command_OpenSession{OpenSession: &logv1.OpenSession{
 			Namespace: e.str(c.Namespace),
 			TtlMs:     c.TTL,
 			Metadata:  e.str(c.Metadata),
 			Nonce:     e.str(c.Nonce),
 		}}
-	case *locktable.RenewSession:
+	case *lockcmd.RenewSession:
 		m.Command = &logv1.Command_RenewSession{RenewSession: &logv1.RenewSession{
 			SessionId: uint64(c.Session),
 			Acked:     c.Acked,
 		}}
-	case *locktable.CloseSession:
+	case *lockcmd.CloseSession:
 		m.Command = &logv1.Command_CloseSession{CloseSession: &logv1.CloseSession{
 			SessionId: uint64(c.Session),
 			Abandon:   c.Abandon,
 		}}
-	case *locktable.Acquire:
+	case *lockcmd.Acquire:
 		m.Command = &logv1.Command_Acquire{Acquire: &logv1.Acquire{
 			SessionId:    uint64(c.Session),
 			RequestId:    c.Request,
@@ -76,7 +76,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Declaration:  e.declaration(c.Declaration),
 			WaitMs:       c.WaitLimit,
 			Priority:     c.Priority,
-			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner,
+			ReleaseOwner: c.OnDeadlock == lockcmd.ReleaseOwner,
 			NotReentrant: c.NoReentry,
 			Parents:      encodeGrantRefs(c.Parents),
 			Enclosing:    encodeGrantRefs(c.Enclosing),
@@ -91,7 +91,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 
 			NotifyContention: c.NotifyContention,
 		}}
-	case *locktable.Release:
+	case *lockcmd.Release:
 		m.Command = &logv1.Command_Release{Release: &logv1.Release{
 			SessionId: uint64(c.Session),
 			RequestId: c.Request,
@@ -101,7 +101,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 
 			WaiveMinHold: c.WaiveMinHold,
 		}}
-	case *locktable.Convert:
+	case *lockcmd.Convert:
 		m.Command = &logv1.Command_Convert{Convert: &logv1.Convert{
 			SessionId:    uint64(c.Session),
 			RequestId:    c.Request,
@@ -111,11 +111,11 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Mode:         uint32(c.Mode),
 			WaitMs:       c.WaitLimit,
 			Priority:     c.Priority,
-			ReleaseOwner: c.OnDeadlock == locktable.ReleaseOwner,
+			ReleaseOwner: c.OnDeadlock == lockcmd.ReleaseOwner,
 			Parents:      encodeGrantRefs(c.Parents),
 			Namespace:    e.str(c.Namespace),
 		}}
-	case *locktable.Renew:
+	case *lockcmd.Renew:
 		m.Command = &logv1.Command_Renew{Renew: &logv1.Renew{
 			SessionId:    uint64(c.Session),
 			RequestId:    c.Request,
@@ -126,7 +126,7 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			MinHoldMs:    c.MinHold,
 			ShortenAfter: c.ShortenAfter,
 		}}
-	case *locktable.Cancel:
+	case *lockcmd.Cancel:
 		m.Command = &logv1.Command_Cancel{Cancel: &logv1.Cancel{
 			SessionId: uint64(c.Session),
 			Target:    c.Request,
@@ -134,66 +134,66 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			Nonce:     e.str(c.Nonce),
 			Namespace: e.str(c.Namespace),
 		}}
-	case *locktable.RevokeGrant:
+	case *lockcmd.RevokeGrant:
 		m.Command = &logv1.Command_RevokeGrant{RevokeGrant: &logv1.RevokeGrant{
 			GrantId:   int64(c.Grant),
 			Reason:    e.str(c.Reason),
 			SessionId: uint64(c.Session),
 			Namespace: e.str(c.Namespace),
 		}}
-	case *locktable.RevokeSession:
+	case *lockcmd.RevokeSession:
 		m.Command = &logv1.Command_RevokeSession{RevokeSession: &logv1.RevokeSession{
 			SessionId: uint64(c.Session),
 			Reason:    e.str(c.Reason),
 			Namespace: e.str(c.Namespace),
 		}}
-	case *locktable.RequestRelease:
+	case *lockcmd.RequestRelease:
 		m.Command = &logv1.Command_RequestRelease{RequestRelease: &logv1.RequestRelease{
 			GrantId: int64(c.Grant), SessionId: uint64(c.Session), Namespace: e.str(c.Namespace),
 			Reason: e.str(c.Reason), RevokeAfterMs: c.RevokeAfter,
 		}}
-	case *locktable.ClearTombstone:
+	case *lockcmd.ClearTombstone:
 		m.Command = &logv1.Command_ClearTombstone{ClearTombstone: &logv1.ClearTombstone{
 			GrantId: int64(c.Grant), Namespace: e.str(c.Namespace), Name: e.str(c.Name),
 		}}
-	case *locktable.Freeze:
+	case *lockcmd.Freeze:
 		m.Command = &logv1.Command_Freeze{Freeze: &logv1.Freeze{Namespace: e.str(c.Namespace), Prefix: e.str(c.Prefix), Reason: e.str(c.Reason)}}
-	case *locktable.Thaw:
+	case *lockcmd.Thaw:
 		m.Command = &logv1.Command_Thaw{Thaw: &logv1.Thaw{Namespace: e.str(c.Namespace), Prefix: e.str(c.Prefix)}}
-	case *locktable.SetLimits:
+	case *lockcmd.SetLimits:
 		m.Command = &logv1.Command_SetLimits{SetLimits: &logv1.SetLimits{
 			WaitersPerName:       c.Limits.WaitersPerName,
 			GrantsPerSession:     c.Limits.GrantsPerSession,
 			SessionsPerPrincipal: c.Limits.SessionsPerPrincipal,
 		}}
-	case *locktable.SetSemantics:
+	case *lockcmd.SetSemantics:
 		m.Command = &logv1.Command_SetSemantics{SetSemantics: &logv1.SetSemantics{Version: c.Version}}
-	case *locktable.BeginTerm:
+	case *lockcmd.BeginTerm:
 		m.Command = &logv1.Command_BeginTerm{BeginTerm: &logv1.BeginTerm{
 			TokenFloor: c.TokenFloor, GracePeriodMs: c.GracePeriod, StartGrace: uint32(c.StartGrace),
 		}}
-	case *locktable.EndGrace:
+	case *lockcmd.EndGrace:
 		m.Command = &logv1.Command_EndGrace{EndGrace: &logv1.EndGrace{}}
-	case *locktable.Recover:
+	case *lockcmd.Recover:
 		m.Command = &logv1.Command_Recover{Recover: &logv1.Recover{
 			Epoch: c.Epoch, SessionKey: c.SessionKey, GraceMs: c.Grace, TokenOffset: c.TokenOffset,
 		}}
-	case *locktable.RecordAction:
+	case *lockcmd.RecordAction:
 		m.Command = &logv1.Command_RecordAction{RecordAction: &logv1.RecordAction{
 			Action: e.str(c.Action), Target: e.str(c.Target), Result: e.str(c.Result), Reason: e.str(c.Reason),
 		}}
-	case *locktable.SetCapacity:
+	case *lockcmd.SetCapacity:
 		m.Command = &logv1.Command_SetCapacity{SetCapacity: &logv1.SetCapacity{Bytes: c.Bytes, MinShare: c.MinShare}}
-	case *locktable.SetMemoryFull:
+	case *lockcmd.SetMemoryFull:
 		m.Command = &logv1.Command_SetMemoryFull{SetMemoryFull: &logv1.SetMemoryFull{Full: c.Full}}
-	case *locktable.SetPolicy:
+	case *lockcmd.SetPolicy:
 		m.Command = &logv1.Command_SetPolicy{SetPolicy: &logv1.SetPolicy{
 			Policy:           e.policy(c.Policy),
 			CheckRevision:    c.CheckRevision,
 			ExpectedRevision: c.ExpectedRevision,
 			Rollback:         c.Rollback,
 		}}
-	case *locktable.CreateToken:
+	case *lockcmd.CreateToken:
 		m.Command = &logv1.Command_CreateToken{CreateToken: &logv1.CreateToken{
 			Id:          e.str(c.ID),
 			Name:        e.str(c.Name),
@@ -201,23 +201,23 @@ func (e *encoder) command(m *logv1.Command, command locktable.Command) {
 			CreatedAtMs: c.CreatedAt,
 			ExpiresAtMs: c.ExpiresAt,
 		}}
-	case *locktable.RevokeToken:
+	case *lockcmd.RevokeToken:
 		m.Command = &logv1.Command_RevokeToken{RevokeToken: &logv1.RevokeToken{Id: e.str(c.ID)}}
-	case *locktable.EnableSharding:
+	case *lockcmd.EnableSharding:
 		m.Command = &logv1.Command_EnableSharding{EnableSharding: &logv1.EnableSharding{Name: e.str(c.Name), IsDirectory: c.IsDirectory}}
-	case *locktable.AttachDirectory:
+	case *lockcmd.AttachDirectory:
 		m.Command = &logv1.Command_AttachDirectory{AttachDirectory: &logv1.AttachDirectory{
 			Fence: e.guard(c.Guard), DirectoryId: e.str(c.DirectoryID), DirectoryEpoch: c.DirectoryEpoch,
 		}}
-	case *locktable.SetPlacement:
+	case *lockcmd.SetPlacement:
 		m.Command = &logv1.Command_SetPlacement{SetPlacement: e.setPlacement(c)}
-	case *locktable.Reconcile:
+	case *lockcmd.Reconcile:
 		m.Command = &logv1.Command_Reconcile{Reconcile: &logv1.Reconcile{Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor}}
-	case *locktable.UpdateDirectory:
+	case *lockcmd.UpdateDirectory:
 		m.Command = &logv1.Command_UpdateDirectory{UpdateDirectory: e.updateDirectory(c)}
-	case *locktable.ImportTombstones:
+	case *lockcmd.ImportTombstones:
 		m.Command = &logv1.Command_ImportTombstones{ImportTombstones: e.importTombstones(c)}
-	case *locktable.SyncTokens:
+	case *lockcmd.SyncTokens:
 		m.Command = &logv1.Command_SyncTokens{SyncTokens: &logv1.SyncTokens{Fence: e.guard(c.Guard), Tokens: c.Tokens}}
 	default:
 		e.err = fmt.Errorf("unsupported command type %T", c)
@@ -234,14 +234,14 @@ func (e *encoder) str(s string) string {
 	return s
 }
 
-func (e *encoder) declaration(d *locktable.Declaration) *logv1.Declaration {
+func (e *encoder) declaration(d *lockcmd.Declaration) *logv1.Declaration {
 	if d == nil {
 		return nil
 	}
 	return &logv1.Declaration{Id: e.str(d.ID), Claims: e.claims(d.Claims)}
 }
 
-func (e *encoder) claims(claims []locktable.Claim) []*logv1.Claim {
+func (e *encoder) claims(claims []lockcmd.Claim) []*logv1.Claim {
 	out := make([]*logv1.Claim, len(claims))
 	for i, c := range claims {
 		out[i] = &logv1.Claim{Name: e.str(c.Name), Mode: uint32(c.Mode), Permits: c.Permits, Take: c.Take}
@@ -249,7 +249,7 @@ func (e *encoder) claims(claims []locktable.Claim) []*logv1.Claim {
 	return out
 }
 
-func encodeGrantRefs(refs []locktable.GrantRef) (out []*logv1.GrantRef) {
+func encodeGrantRefs(refs []lockcmd.GrantRef) (out []*logv1.GrantRef) {
 	for _, ref := range refs {
 		out = append(out, &logv1.GrantRef{GrantId: int64(ref.Grant), SessionId: uint64(ref.Session)})
 	}

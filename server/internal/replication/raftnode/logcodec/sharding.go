@@ -2,19 +2,19 @@ package logcodec
 
 import (
 	logv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/log/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-func (e *encoder) guard(f locktable.IncarnationGuard) *logv1.Fence {
+func (e *encoder) guard(f lockcmd.IncarnationGuard) *logv1.Fence {
 	return &logv1.Fence{Epoch: f.Epoch, DirectoryId: e.str(f.DirectoryID), DirectoryEpoch: f.DirectoryEpoch}
 }
 
-func (d *Decoder) guard(m *logv1.Fence) locktable.IncarnationGuard {
-	return locktable.IncarnationGuard{Epoch: m.GetEpoch(), DirectoryID: d.str(m.GetDirectoryId()), DirectoryEpoch: m.GetDirectoryEpoch()}
+func (d *Decoder) guard(m *logv1.Fence) lockcmd.IncarnationGuard {
+	return lockcmd.IncarnationGuard{Epoch: m.GetEpoch(), DirectoryID: d.str(m.GetDirectoryId()), DirectoryEpoch: m.GetDirectoryEpoch()}
 }
 
-func (e *encoder) setPlacement(c *locktable.SetPlacement) *logv1.SetPlacement {
+func (e *encoder) setPlacement(c *lockcmd.SetPlacement) *logv1.SetPlacement {
 	p := c.Placement
 	return &logv1.SetPlacement{
 		Fence: e.guard(c.Guard), TokenFloor: c.TokenFloor, Settings: c.Settings, MayDecline: c.MayDecline,
@@ -22,28 +22,28 @@ func (e *encoder) setPlacement(c *locktable.SetPlacement) *logv1.SetPlacement {
 	}
 }
 
-func (d *Decoder) setPlacement(m *logv1.SetPlacement) *locktable.SetPlacement {
-	return &locktable.SetPlacement{
+func (d *Decoder) setPlacement(m *logv1.SetPlacement) *lockcmd.SetPlacement {
+	return &lockcmd.SetPlacement{
 		Guard: d.guard(m.Fence), TokenFloor: m.TokenFloor, Settings: m.Settings, MayDecline: m.MayDecline,
-		Placement: locktable.Placement{
-			Namespace: d.str(m.Namespace), Generation: m.Generation, State: locktable.PlacementState(m.State), Home: d.str(m.Home),
+		Placement: lockcmd.Placement{
+			Namespace: d.str(m.Namespace), Generation: m.Generation, State: lockcmd.PlacementState(m.State), Home: d.str(m.Home),
 		},
 	}
 }
 
-func (e *encoder) importTombstones(c *locktable.ImportTombstones) *logv1.ImportTombstones {
+func (e *encoder) importTombstones(c *lockcmd.ImportTombstones) *logv1.ImportTombstones {
 	return &logv1.ImportTombstones{
 		Fence: e.guard(c.Guard), Namespace: e.str(c.Namespace), Generation: c.Generation, Index: c.Index, AgeMs: c.Age, Page: c.Page, Imposed: c.Imposed,
 	}
 }
 
-func (d *Decoder) importTombstones(m *logv1.ImportTombstones) *locktable.ImportTombstones {
-	return &locktable.ImportTombstones{
+func (d *Decoder) importTombstones(m *logv1.ImportTombstones) *lockcmd.ImportTombstones {
+	return &lockcmd.ImportTombstones{
 		Guard: d.guard(m.Fence), Namespace: d.str(m.Namespace), Generation: m.Generation, Index: m.Index, Age: m.AgeMs, Page: m.Page, Imposed: m.Imposed,
 	}
 }
 
-func (e *encoder) updateDirectory(c *locktable.UpdateDirectory) *logv1.UpdateDirectory {
+func (e *encoder) updateDirectory(c *lockcmd.UpdateDirectory) *logv1.UpdateDirectory {
 	m := &logv1.UpdateDirectory{ExpectedRevision: c.ExpectedRevision}
 	for _, r := range c.Records {
 		m.Records = append(m.Records, &logv1.DirectoryRecord{Key: e.str(r.Key), Value: r.Value})
@@ -51,8 +51,8 @@ func (e *encoder) updateDirectory(c *locktable.UpdateDirectory) *logv1.UpdateDir
 	return m
 }
 
-func (d *Decoder) updateDirectory(m *logv1.UpdateDirectory) *locktable.UpdateDirectory {
-	c := &locktable.UpdateDirectory{ExpectedRevision: m.ExpectedRevision}
+func (d *Decoder) updateDirectory(m *logv1.UpdateDirectory) *lockcmd.UpdateDirectory {
+	c := &lockcmd.UpdateDirectory{ExpectedRevision: m.ExpectedRevision}
 	for _, r := range m.Records {
 		c.Records = append(c.Records, catalog.DirectoryRecord{Key: d.str(r.Key), Value: r.Value})
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -27,12 +28,12 @@ func ReadTable(src io.Reader) (header Header, table *locktable.Table, err error)
 	if err != nil {
 		return header, nil, err
 	}
-	table, err = locktable.RestoreStored(locktable.DefaultTuning, frames)
+	table, err = locktable.RestoreStored(lockcmd.DefaultTuning, frames)
 	if err == nil {
 		_, err = io.Copy(io.Discard, frames) // verifies the trailer
 	}
 	if err != nil {
-		if errors.Is(err, locktable.ErrUnsupportedVersion) {
+		if errors.Is(err, lockcmd.ErrUnsupportedVersion) {
 			return header, nil, datadir.UnsupportedVersionf("%w", err)
 		}
 		if datadir.IsClassified(err) {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
@@ -30,17 +31,17 @@ type Auth struct {
 func NewAuth() *Auth {
 	a := &Auth{Table: locktable.New()}
 	a.Guard = guard.New(guard.Config{Authenticator: a, State: a.state, OnDenied: a.record})
-	rule := policy.Rule{Actions: []string{"lock"}, Namespace: locktable.DefaultNamespace, Prefix: "billing"}
+	rule := policy.Rule{Actions: []string{"lock"}, Namespace: lockcmd.DefaultNamespace, Prefix: "billing"}
 	role := policy.Role{Name: "billing", Subjects: []string{Principal}, Rules: []policy.Rule{rule}}
-	a.Apply(&locktable.CreateToken{ID: TokenID, Name: "billing"}, &locktable.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}}})
+	a.Apply(&lockcmd.CreateToken{ID: TokenID, Name: "billing"}, &lockcmd.SetPolicy{Policy: policy.Document{Roles: []policy.Role{role}}})
 	return a
 }
 
 // Apply applies one log entry.
-func (a *Auth) Apply(commands ...locktable.Command) locktable.Effects {
+func (a *Auth) Apply(commands ...lockcmd.Command) lockcmd.Effects {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.Table.Apply(locktable.Batch{Index: a.Table.Index() + 1, Version: 1, Commands: commands})
+	return a.Table.Apply(lockcmd.Batch{Index: a.Table.Index() + 1, Version: 1, Commands: commands})
 }
 
 // Denials returns the denials that were reported since the last call.
@@ -63,7 +64,7 @@ func (a *Auth) Authenticate(r *http.Request) (*auth.Identity, error) {
 
 func (a *Auth) Revalidate(r *http.Request) (*auth.Identity, error) { return a.Authenticate(r) }
 
-func (a *Auth) state() (*locktable.AdmissionState, <-chan struct{}) {
+func (a *Auth) state() (*lockcmd.AdmissionState, <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.Table.AdmissionState(), nil

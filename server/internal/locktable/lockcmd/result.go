@@ -1,6 +1,10 @@
-package locktable
+package lockcmd
 
-import "github.com/holdfast-dev/holdfast/server/internal/policy"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
+)
 
 // Outcome classifies the result of a command.
 type Outcome uint8
@@ -170,71 +174,28 @@ type CycleStep struct {
 	Mode    Mode   // the mode requested on Name
 }
 
-// EventKind is the type of an Event.
-type EventKind uint8
+// Unclean reports whether an end for this reason triggers the lock delay (HF-4.11).
+func (reason EndReason) Unclean() bool { return reason != Released && reason != Closed }
 
-const (
-	EventQueued           EventKind = iota + 1 // a request started to wait
-	EventOutcome                               // a waiting request was granted or aborted
-	EventGranted                               // an acquire was granted without waiting
-	EventConverted                             // a conversion took effect without waiting
-	EventGrantEnded                            // a grant ended; see Event.Ended
-	EventSessionEnded                          // a session ended; see Event.Ended
-	EventDeadlock                              // a deadlock was resolved
-	EventReleaseRequested                      // the holder is asked to release a grant; see GrantInfo.Notice
-)
-
-// Event describes a state change. The server uses events to notify waiters and watchers.
-type Event struct {
-	Kind      EventKind
-	At        Index
-	Namespace string
-	Principal string // of Session, which is not always the sender of the command
-	Session   SessionID
-	Owner     string
-	Request   uint64
-	Arrival   Index   // identifies the request in EventQueued and EventOutcome
-	Outcome   Outcome // set in EventOutcome
-	Converts  GrantID // the grant to convert, if the waiting request is a conversion
-	Claims    []Claim // named claims
-	Grant     GrantInfo
-	Ended     EndReason
-	Detail    string
-	Cause     *Cause      // explains the outcome Suspended, and has no names; read-only
-	Cycle     []CycleStep // set in EventDeadlock and in the victim's EventOutcome
-	Victim    Index       // in EventDeadlock, the victim's arrival; zero after a reorder
-
-	// The remaining fields are for statistics and history. Event streams do not carry them.
-	SessionMetadata string
-	Metadata        string // of the request or grant
-	Waited          Millis // in EventOutcome, the time since the request was queued
-	Held            Millis // in EventGrantEnded, the time since the grant was made
-	QueueLength     int    // in EventQueued, the length of the queue that blocks the request, including it
-
-	// Blocking names a grant that blocks the request in EventQueued and in an EventOutcome other than
-	// Granted. In EventGrantEnded, it describes the requests that were waiting for the grant. It is nil
-	// if there is none, for example if only a tombstone or another waiter blocks the request.
-	Blocking *Blocking
-
-	// Before describes the grant as it was before a conversion that took effect. Otherwise it is nil.
-	Before *HoldRecord
+// ReleaseNotice is a request that a holder release its grant. It is replaced instead of modified.
+type ReleaseNotice struct {
+	ByOperator bool // otherwise the cause is contention
+	ForMove    bool // the operator is moving the namespace, so there is no Reason (HF-30.4)
+	Reason     string
+	Deadline   Millis // cluster time at which the grant is revoked; 0 means never
+	Principal  string // who set the deadline; empty without one
 }
 
-// Effects is the output of one batch. The Results and Events slices are overwritten by the next
-// Apply; copies of their elements remain valid.
-type Effects struct {
-	Index   uint64
-	Time    Millis   // cluster time at which the batch was applied
-	Results []Result // one per command
-	Events  []Event  // in order of occurrence
-	Backlog bool     // work remains, so the leader should propose another batch (HF-2.3a)
-	Steps   int      // the work of the batch, which is the same on all replicas (HF-12.1)
-	Version uint32   // the semantics version that is active after the batch
-
-	Grace        GraceCause // of the grace period that is running after the batch
-	ProvedRevert bool       // a command's session has shown that the table is behind its own past (HF-6.6)
-
-	Admission *AdmissionState // nil unless the batch changed it
-
-	Orders []LockOrder // valid until the next Apply
+// IsRefusal reports whether a request got this result on arrival instead of waiting. No event reports it.
+func IsRefusal(command Command, result *Result) bool {
+	switch c := command.(type) { //nolint:gochecksumtype // other commands are not requests
+	case *Acquire:
+		return result.Outcome == Held || result.Outcome == Suspended && c.WaitLimit == 0
+	case *Convert:
+		return result.Outcome == Held || result.Outcome == Suspended && c.WaitLimit == 0
+	}
+	return false
 }
+
+// EarlierDeadline returns the earlier of two deadlines, where 0 means none.
+func EarlierDeadline(a, b Millis) Millis { return min(cmp.Or(a, b), cmp.Or(b, a)) }

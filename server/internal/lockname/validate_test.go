@@ -1,4 +1,4 @@
-package locktable
+package lockname
 
 import (
 	"strings"
@@ -41,7 +41,7 @@ func TestValidateName(t *testing.T) {
 		strings.Repeat("/", 31) + "x":         "empty segment at byte 0",
 		"line\u2028separator/zero\u200bwidth\u00a0": "",
 	} {
-		checkName(t, "ValidateName", ValidateName(name), name, want)
+		checkName(t, "Validate", Validate(name), name, want)
 	}
 }
 

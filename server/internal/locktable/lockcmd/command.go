@@ -1,6 +1,9 @@
-package locktable
+package lockcmd
 
 import (
+	"cmp"
+	"fmt"
+
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -22,6 +25,18 @@ type Index struct {
 	Entry  uint64 // Raft index
 	Offset uint32 // zero-based position in the batch
 }
+
+// Before reports whether i precedes j in the log.
+func (i Index) Before(j Index) bool {
+	return i.Entry < j.Entry || i.Entry == j.Entry && i.Offset < j.Offset
+}
+
+// Compare orders two positions as cmp.Compare does.
+func (i Index) Compare(j Index) int {
+	return cmp.Or(cmp.Compare(i.Entry, j.Entry), cmp.Compare(i.Offset, j.Offset))
+}
+
+func (i Index) String() string { return fmt.Sprintf("%d.%d", i.Entry, i.Offset) }
 
 // Batch is one Raft entry. Its commands are applied in order at the same cluster time.
 type Batch struct {
@@ -56,11 +71,8 @@ type Command interface {
 	// that are set in it. Under a lower version, Apply rejects it with InvalidVersion (HF-10.7).
 	MinVersion() uint32
 
-	// keepAlive renews the session and lease that the command refers to, or begins a term. Apply calls it
-	// for the whole batch before any deadline expires (HF-2.8).
-	keepAlive(t *Table)
-	// apply executes the command and fills in t.result.
-	apply(t *Table)
+	// isCommand closes the set of commands, so that the linter can check type switches.
+	isCommand()
 }
 
 // Subject holds the identifiers that a command refers to. Fields that do not apply are zero.
@@ -309,16 +321,6 @@ type (
 	}
 )
 
-// Claim is a lock name and the mode in which it is requested or held.
-type Claim struct {
-	Name string
-	Mode Mode
-
-	// A claim with a positive Take has the mode IX and takes that many of a semaphore's Permits (HF-27.1).
-	// In a command, Permits may be 0 to use the number from the policy.
-	Permits, Take uint32
-}
-
 // GrantRef identifies a grant and the session that holds it.
 type GrantRef struct {
 	Grant   GrantID
@@ -333,13 +335,3 @@ const (
 	AbortWait    DeadlockAction = iota // abort only this request
 	ReleaseOwner                       // also end its owner's other waits and grants, and its parents in the same session
 )
-
-// Limits are the quotas that Apply enforces. They are part of the replicated state.
-type Limits struct {
-	WaitersPerName       uint32
-	GrantsPerSession     uint32 // includes waiting acquires
-	SessionsPerPrincipal uint32
-}
-
-// DefaultLimits are the limits of a new table (HF-12).
-var DefaultLimits = Limits{WaitersPerName: 100_000, GrantsPerSession: 100_000, SessionsPerPrincipal: 100_000}

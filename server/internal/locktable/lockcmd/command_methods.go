@@ -1,4 +1,6 @@
-package locktable
+package lockcmd
+
+import "github.com/holdfast-dev/holdfast/server/internal/policy"
 
 // This file implements Command for each command type. The interface documents the methods.
 
@@ -40,45 +42,36 @@ func (c *Bootstrap) Kind() string       { return "bootstrap" }
 func (c *Bootstrap) Subject() Subject   { return Subject{} }
 func (c *Bootstrap) Idempotent() bool   { return false }
 func (c *Bootstrap) Size() int          { return commandOverhead + len(c.ClusterID) }
-func (c *Bootstrap) MinVersion() uint32 { return initialVersion }
-func (c *Bootstrap) keepAlive(*Table)   {}
-func (c *Bootstrap) apply(t *Table)     { t.bootstrap(c) }
+func (c *Bootstrap) MinVersion() uint32 { return InitialVersion }
+func (c *Bootstrap) isCommand()         {}
 
 func (c *OpenSession) Kind() string       { return "open_session" }
 func (c *OpenSession) Subject() Subject   { return Subject{Nonce: c.Nonce} }
 func (c *OpenSession) Idempotent() bool   { return c.Nonce != "" }
-func (c *OpenSession) MinVersion() uint32 { return initialVersion }
-func (c *OpenSession) apply(t *Table)     { t.openSession(c) }
+func (c *OpenSession) MinVersion() uint32 { return InitialVersion }
+func (c *OpenSession) isCommand()         {}
 
 func (c *OpenSession) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Metadata) + len(c.Nonce)
-}
-
-func (c *OpenSession) keepAlive(t *Table) {
-	if c.Nonce != "" {
-		t.extendByNonce(c.nonceKey())
-	}
 }
 
 func (c *RenewSession) Kind() string       { return "renew_session" }
 func (c *RenewSession) Subject() Subject   { return Subject{Session: c.Session} }
 func (c *RenewSession) Idempotent() bool   { return true }
 func (c *RenewSession) Size() int          { return commandOverhead + senderSize(c.Sender()) }
-func (c *RenewSession) MinVersion() uint32 { return initialVersion }
-func (c *RenewSession) keepAlive(t *Table) { t.extendIfAlive(c.Session, c.Principal) }
-func (c *RenewSession) apply(t *Table)     { t.renewSession(c) }
+func (c *RenewSession) MinVersion() uint32 { return InitialVersion }
+func (c *RenewSession) isCommand()         {}
 
 func (c *CloseSession) Kind() string       { return "close_session" }
 func (c *CloseSession) Subject() Subject   { return Subject{Session: c.Session} }
 func (c *CloseSession) Idempotent() bool   { return false }
 func (c *CloseSession) Size() int          { return commandOverhead + senderSize(c.Sender()) }
-func (c *CloseSession) MinVersion() uint32 { return initialVersion }
-func (c *CloseSession) keepAlive(t *Table) { t.extendIfAlive(c.Session, c.Principal) }
-func (c *CloseSession) apply(t *Table)     { t.closeSession(c) }
+func (c *CloseSession) MinVersion() uint32 { return InitialVersion }
+func (c *CloseSession) isCommand()         {}
 
 func (c *Acquire) Kind() string       { return "acquire" }
-func (c *Acquire) MinVersion() uint32 { return initialVersion }
-func (c *Acquire) apply(t *Table)     { t.acquire(c) }
+func (c *Acquire) MinVersion() uint32 { return InitialVersion }
+func (c *Acquire) isCommand()         {}
 
 func (c *Acquire) Subject() Subject {
 	if c.Session == 0 {
@@ -95,30 +88,21 @@ func (c *Acquire) Idempotent() bool {
 func (c *Acquire) Listed() int { return len(c.Parents) + len(c.Enclosing) }
 
 func (c *Acquire) Size() int {
-	n := commandOverhead + waitOverhead + grantRefSize*c.Listed() + c.Declaration.bytes() +
+	n := commandOverhead + waitOverhead + grantRefSize*c.Listed() + c.Declaration.Size() +
 		senderSize(c.Sender()) + len(c.Owner) + len(c.Metadata) + len(c.Namespace) + len(c.Nonce)
 	for _, claim := range c.Claims {
 		n += claimOverhead + len(claim.Name)
-		if claim.takesPermits() {
+		if claim.TakesPermits() {
 			n += permitsOverhead
 		}
 	}
 	return n
 }
 
-func (c *Acquire) keepAlive(t *Table) {
-	if c.Session != 0 {
-		t.extendIfAlive(c.Session, c.Principal)
-	} else if c.Nonce != "" {
-		t.extendByNonce(c.nonceKey())
-	}
-}
-
 func (c *Release) Kind() string       { return "release" }
 func (c *Release) Idempotent() bool   { return c.Request != 0 }
-func (c *Release) MinVersion() uint32 { return initialVersion }
-func (c *Release) keepAlive(t *Table) { t.extendCaller(&c.Caller, c.Namespace) }
-func (c *Release) apply(t *Table)     { t.release(c) }
+func (c *Release) MinVersion() uint32 { return InitialVersion }
+func (c *Release) isCommand()         {}
 
 func (c *Release) Subject() Subject {
 	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace}
@@ -130,9 +114,8 @@ func (c *Release) Size() int {
 
 func (c *Convert) Kind() string       { return "convert" }
 func (c *Convert) Idempotent() bool   { return c.Request != 0 }
-func (c *Convert) MinVersion() uint32 { return initialVersion }
-func (c *Convert) keepAlive(t *Table) { t.extendCaller(&c.Caller, c.Namespace) }
-func (c *Convert) apply(t *Table)     { t.convert(c) }
+func (c *Convert) MinVersion() uint32 { return InitialVersion }
+func (c *Convert) isCommand()         {}
 
 func (c *Convert) Subject() Subject {
 	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace, Name: c.Name}
@@ -145,13 +128,13 @@ func (c *Convert) Size() int {
 
 func (c *Renew) Kind() string     { return "renew" }
 func (c *Renew) Idempotent() bool { return true }
-func (c *Renew) apply(t *Table)   { t.renew(c) }
+func (c *Renew) isCommand()       {}
 
 func (c *Renew) MinVersion() uint32 {
 	if c.ShortenAfter != 0 {
-		return version3
+		return Version3
 	}
-	return initialVersion
+	return InitialVersion
 }
 
 func (c *Renew) Subject() Subject {
@@ -162,17 +145,10 @@ func (c *Renew) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace)
 }
 
-func (c *Renew) keepAlive(t *Table) {
-	t.extendCaller(&c.Caller, c.Namespace)
-	if c.ShortenAfter == 0 {
-		t.renewBeforeExpiry(c)
-	}
-}
-
 func (c *Cancel) Kind() string       { return "cancel" }
 func (c *Cancel) Idempotent() bool   { return true }
-func (c *Cancel) MinVersion() uint32 { return initialVersion }
-func (c *Cancel) apply(t *Table)     { t.cancel(c) }
+func (c *Cancel) MinVersion() uint32 { return InitialVersion }
+func (c *Cancel) isCommand()         {}
 
 func (c *Cancel) Subject() Subject {
 	return Subject{Session: c.Session, Request: c.Request}
@@ -182,21 +158,12 @@ func (c *Cancel) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Nonce)
 }
 
-func (c *Cancel) keepAlive(t *Table) {
-	if c.Session != 0 {
-		t.extendIfAlive(c.Session, c.Principal)
-	} else {
-		t.extendByNonce(c.nonceKey())
-	}
-}
-
 func (c *RequestRelease) Kind() string               { return "request_release" }
 func (c *RequestRelease) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *RequestRelease) Subject() Subject           { return Subject{Grant: c.Grant, Namespace: c.Namespace} }
 func (c *RequestRelease) Idempotent() bool           { return false }
-func (c *RequestRelease) MinVersion() uint32         { return initialVersion }
-func (c *RequestRelease) keepAlive(*Table)           {}
-func (c *RequestRelease) apply(t *Table)             { t.requestRelease(c) }
+func (c *RequestRelease) MinVersion() uint32         { return InitialVersion }
+func (c *RequestRelease) isCommand()                 {}
 
 func (c *RequestRelease) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Reason)
@@ -206,9 +173,8 @@ func (c *ClearTombstone) Kind() string               { return "clear_tombstone" 
 func (c *ClearTombstone) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *ClearTombstone) Subject() Subject           { return Subject{Grant: c.Grant, Namespace: c.Namespace} }
 func (c *ClearTombstone) Idempotent() bool           { return false }
-func (c *ClearTombstone) MinVersion() uint32         { return initialVersion }
-func (c *ClearTombstone) keepAlive(*Table)           {}
-func (c *ClearTombstone) apply(t *Table)             { t.clearTombstone(c) }
+func (c *ClearTombstone) MinVersion() uint32         { return InitialVersion }
+func (c *ClearTombstone) isCommand()                 {}
 
 func (c *ClearTombstone) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Name)
@@ -218,9 +184,8 @@ func (c *Freeze) Kind() string               { return "freeze" }
 func (c *Freeze) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *Freeze) Subject() Subject           { return Subject{Namespace: c.Namespace} }
 func (c *Freeze) Idempotent() bool           { return false }
-func (c *Freeze) MinVersion() uint32         { return initialVersion }
-func (c *Freeze) keepAlive(*Table)           {}
-func (c *Freeze) apply(t *Table)             { t.freeze(c) }
+func (c *Freeze) MinVersion() uint32         { return InitialVersion }
+func (c *Freeze) isCommand()                 {}
 
 func (c *Freeze) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Prefix) + len(c.Reason)
@@ -230,9 +195,8 @@ func (c *Thaw) Kind() string               { return "thaw" }
 func (c *Thaw) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *Thaw) Subject() Subject           { return Subject{Namespace: c.Namespace} }
 func (c *Thaw) Idempotent() bool           { return false }
-func (c *Thaw) MinVersion() uint32         { return initialVersion }
-func (c *Thaw) keepAlive(*Table)           {}
-func (c *Thaw) apply(t *Table)             { t.thaw(c) }
+func (c *Thaw) MinVersion() uint32         { return InitialVersion }
+func (c *Thaw) isCommand()                 {}
 
 func (c *Thaw) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Prefix)
@@ -240,9 +204,8 @@ func (c *Thaw) Size() int {
 
 func (c *RevokeGrant) Kind() string       { return "revoke_grant" }
 func (c *RevokeGrant) Idempotent() bool   { return false }
-func (c *RevokeGrant) MinVersion() uint32 { return initialVersion }
-func (c *RevokeGrant) keepAlive(*Table)   {}
-func (c *RevokeGrant) apply(t *Table)     { t.revokeGrant(c) }
+func (c *RevokeGrant) MinVersion() uint32 { return InitialVersion }
+func (c *RevokeGrant) isCommand()         {}
 
 func (c *RevokeGrant) Subject() Subject {
 	return Subject{Grant: c.Grant, Namespace: c.Namespace}
@@ -254,9 +217,8 @@ func (c *RevokeGrant) Size() int {
 
 func (c *RevokeSession) Kind() string       { return "revoke_session" }
 func (c *RevokeSession) Idempotent() bool   { return false }
-func (c *RevokeSession) MinVersion() uint32 { return initialVersion }
-func (c *RevokeSession) keepAlive(*Table)   {}
-func (c *RevokeSession) apply(t *Table)     { t.revokeSession(c) }
+func (c *RevokeSession) MinVersion() uint32 { return InitialVersion }
+func (c *RevokeSession) isCommand()         {}
 
 func (c *RevokeSession) Subject() Subject {
 	return Subject{Session: c.Session, Namespace: c.Namespace}
@@ -270,65 +232,57 @@ func (c *SetLimits) Kind() string       { return "set_limits" }
 func (c *SetLimits) Subject() Subject   { return Subject{} }
 func (c *SetLimits) Idempotent() bool   { return false }
 func (c *SetLimits) Size() int          { return commandOverhead }
-func (c *SetLimits) MinVersion() uint32 { return initialVersion }
-func (c *SetLimits) keepAlive(*Table)   {}
-func (c *SetLimits) apply(t *Table)     { t.setLimits(c) }
+func (c *SetLimits) MinVersion() uint32 { return InitialVersion }
+func (c *SetLimits) isCommand()         {}
 
 func (c *SetSemantics) Kind() string       { return "set_semantics" }
 func (c *SetSemantics) Subject() Subject   { return Subject{} }
 func (c *SetSemantics) Idempotent() bool   { return false }
 func (c *SetSemantics) Size() int          { return commandOverhead }
-func (c *SetSemantics) MinVersion() uint32 { return initialVersion }
-func (c *SetSemantics) keepAlive(*Table)   {}
-func (c *SetSemantics) apply(t *Table)     { t.setSemantics(c) }
+func (c *SetSemantics) MinVersion() uint32 { return InitialVersion }
+func (c *SetSemantics) isCommand()         {}
 
 func (c *BeginTerm) Kind() string               { return "begin_term" }
 func (c *BeginTerm) Subject() Subject           { return Subject{} }
 func (c *BeginTerm) Sender() (string, []string) { return "", nil }
 func (c *BeginTerm) Idempotent() bool           { return true }
 func (c *BeginTerm) Size() int                  { return commandOverhead }
-func (c *BeginTerm) MinVersion() uint32         { return version2 }
-func (c *BeginTerm) keepAlive(t *Table)         { t.beginTerm(c) }
-func (c *BeginTerm) apply(t *Table)             { t.succeed() }
+func (c *BeginTerm) MinVersion() uint32         { return Version2 }
+func (c *BeginTerm) isCommand()                 {}
 
 func (c *EndGrace) Kind() string               { return "end_grace" }
 func (c *EndGrace) Subject() Subject           { return Subject{} }
 func (c *EndGrace) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *EndGrace) Idempotent() bool           { return false }
 func (c *EndGrace) Size() int                  { return commandOverhead + senderSize(c.Sender()) }
-func (c *EndGrace) MinVersion() uint32         { return version2 }
-func (c *EndGrace) keepAlive(*Table)           {}
-func (c *EndGrace) apply(t *Table)             { t.endGrace(c) }
+func (c *EndGrace) MinVersion() uint32         { return Version2 }
+func (c *EndGrace) isCommand()                 {}
 
 func (c *Recover) Kind() string       { return "recover" }
 func (c *Recover) Subject() Subject   { return Subject{} }
 func (c *Recover) Idempotent() bool   { return false }
 func (c *Recover) Size() int          { return commandOverhead }
-func (c *Recover) MinVersion() uint32 { return initialVersion }
-func (c *Recover) keepAlive(*Table)   {}
-func (c *Recover) apply(t *Table)     { t.recoverCluster(c) }
+func (c *Recover) MinVersion() uint32 { return InitialVersion }
+func (c *Recover) isCommand()         {}
 
 func (c *SetMemoryFull) Kind() string       { return "set_memory_full" }
 func (c *SetMemoryFull) Subject() Subject   { return Subject{} }
 func (c *SetMemoryFull) Idempotent() bool   { return false }
 func (c *SetMemoryFull) Size() int          { return commandOverhead }
-func (c *SetMemoryFull) MinVersion() uint32 { return initialVersion }
-func (c *SetMemoryFull) keepAlive(*Table)   {}
-func (c *SetMemoryFull) apply(t *Table)     { t.setMemoryFull(c) }
+func (c *SetMemoryFull) MinVersion() uint32 { return InitialVersion }
+func (c *SetMemoryFull) isCommand()         {}
 
 func (c *SetCapacity) Kind() string       { return "set_capacity" }
 func (c *SetCapacity) Subject() Subject   { return Subject{} }
 func (c *SetCapacity) Idempotent() bool   { return false }
 func (c *SetCapacity) Size() int          { return commandOverhead }
-func (c *SetCapacity) MinVersion() uint32 { return initialVersion }
-func (c *SetCapacity) keepAlive(*Table)   {}
-func (c *SetCapacity) apply(t *Table)     { t.setCapacity(c) }
+func (c *SetCapacity) MinVersion() uint32 { return InitialVersion }
+func (c *SetCapacity) isCommand()         {}
 
 func (c *SetPolicy) Kind() string       { return "set_policy" }
 func (c *SetPolicy) Subject() Subject   { return Subject{} }
-func (c *SetPolicy) MinVersion() uint32 { return initialVersion }
-func (c *SetPolicy) keepAlive(*Table)   {}
-func (c *SetPolicy) apply(t *Table)     { t.setPolicy(c) }
+func (c *SetPolicy) MinVersion() uint32 { return InitialVersion }
+func (c *SetPolicy) isCommand()         {}
 
 // Idempotent is false without a revision, because a duplicate could undo a later change.
 func (c *SetPolicy) Idempotent() bool { return c.CheckRevision }
@@ -340,9 +294,8 @@ func (c *SetPolicy) Size() int {
 func (c *CreateToken) Kind() string       { return "create_token" }
 func (c *CreateToken) Subject() Subject   { return Subject{} }
 func (c *CreateToken) Idempotent() bool   { return true }
-func (c *CreateToken) MinVersion() uint32 { return initialVersion }
-func (c *CreateToken) keepAlive(*Table)   {}
-func (c *CreateToken) apply(t *Table)     { t.createToken(c) }
+func (c *CreateToken) MinVersion() uint32 { return InitialVersion }
+func (c *CreateToken) isCommand()         {}
 
 func (c *CreateToken) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.ID) + len(c.Name) + len(c.Hash)
@@ -351,9 +304,8 @@ func (c *CreateToken) Size() int {
 func (c *RevokeToken) Kind() string       { return "revoke_token" }
 func (c *RevokeToken) Subject() Subject   { return Subject{} }
 func (c *RevokeToken) Idempotent() bool   { return true }
-func (c *RevokeToken) MinVersion() uint32 { return initialVersion }
-func (c *RevokeToken) keepAlive(*Table)   {}
-func (c *RevokeToken) apply(t *Table)     { t.revokeToken(c) }
+func (c *RevokeToken) MinVersion() uint32 { return InitialVersion }
+func (c *RevokeToken) isCommand()         {}
 
 func (c *RevokeToken) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.ID)
@@ -363,9 +315,8 @@ func (c *RecordAction) Kind() string               { return "record_action" }
 func (c *RecordAction) Subject() Subject           { return Subject{} }
 func (c *RecordAction) Sender() (string, []string) { return c.Principal, c.Groups }
 func (c *RecordAction) Idempotent() bool           { return true } // a repeated record is better than none
-func (c *RecordAction) MinVersion() uint32         { return initialVersion }
-func (c *RecordAction) keepAlive(*Table)           {}
-func (c *RecordAction) apply(t *Table)             { t.succeed() }
+func (c *RecordAction) MinVersion() uint32         { return InitialVersion }
+func (c *RecordAction) isCommand()                 {}
 
 func (c *RecordAction) Size() int {
 	return commandOverhead + len(c.Principal) + len(c.Action) + len(c.Target) + len(c.Result) + len(c.Reason)
@@ -375,9 +326,8 @@ func (c *EnableSharding) Kind() string               { return "enable_sharding" 
 func (c *EnableSharding) Subject() Subject           { return Subject{} }
 func (c *EnableSharding) Sender() (string, []string) { return "", nil }
 func (c *EnableSharding) Idempotent() bool           { return true }
-func (c *EnableSharding) MinVersion() uint32         { return initialVersion }
-func (c *EnableSharding) keepAlive(*Table)           {}
-func (c *EnableSharding) apply(t *Table)             { t.enableSharding(c) }
+func (c *EnableSharding) MinVersion() uint32         { return InitialVersion }
+func (c *EnableSharding) isCommand()                 {}
 
 func (c *EnableSharding) Size() int {
 	return commandOverhead + len(c.Name)
@@ -387,9 +337,8 @@ func (c *AttachDirectory) Kind() string               { return "attach_directory
 func (c *AttachDirectory) Subject() Subject           { return Subject{} }
 func (c *AttachDirectory) Sender() (string, []string) { return "", nil }
 func (c *AttachDirectory) Idempotent() bool           { return false }
-func (c *AttachDirectory) MinVersion() uint32         { return initialVersion }
-func (c *AttachDirectory) keepAlive(*Table)           {}
-func (c *AttachDirectory) apply(t *Table)             { t.attachDirectory(c) }
+func (c *AttachDirectory) MinVersion() uint32         { return InitialVersion }
+func (c *AttachDirectory) isCommand()                 {}
 
 func (c *AttachDirectory) Size() int {
 	return commandOverhead + len(c.Guard.DirectoryID) + len(c.DirectoryID)
@@ -399,9 +348,8 @@ func (c *SetPlacement) Kind() string               { return "set_placement" }
 func (c *SetPlacement) Subject() Subject           { return Subject{} }
 func (c *SetPlacement) Sender() (string, []string) { return "", nil }
 func (c *SetPlacement) Idempotent() bool           { return true }
-func (c *SetPlacement) MinVersion() uint32         { return initialVersion }
-func (c *SetPlacement) keepAlive(*Table)           {}
-func (c *SetPlacement) apply(t *Table)             { t.setPlacement(c) }
+func (c *SetPlacement) MinVersion() uint32         { return InitialVersion }
+func (c *SetPlacement) isCommand()                 {}
 
 func (c *SetPlacement) Size() int {
 	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Placement.Namespace) + len(c.Placement.Home) + len(c.Settings)
@@ -411,9 +359,8 @@ func (c *ImportTombstones) Kind() string               { return "import_tombston
 func (c *ImportTombstones) Subject() Subject           { return Subject{} }
 func (c *ImportTombstones) Sender() (string, []string) { return "", nil }
 func (c *ImportTombstones) Idempotent() bool           { return true }
-func (c *ImportTombstones) MinVersion() uint32         { return initialVersion }
-func (c *ImportTombstones) keepAlive(*Table)           {}
-func (c *ImportTombstones) apply(t *Table)             { t.importTombstones(c) }
+func (c *ImportTombstones) MinVersion() uint32         { return InitialVersion }
+func (c *ImportTombstones) isCommand()                 {}
 
 func (c *ImportTombstones) Size() int {
 	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Namespace) + len(c.Page)
@@ -423,9 +370,8 @@ func (c *Reconcile) Kind() string               { return "reconcile" }
 func (c *Reconcile) Subject() Subject           { return Subject{} }
 func (c *Reconcile) Sender() (string, []string) { return "", nil }
 func (c *Reconcile) Idempotent() bool           { return true }
-func (c *Reconcile) MinVersion() uint32         { return initialVersion }
-func (c *Reconcile) keepAlive(*Table)           {}
-func (c *Reconcile) apply(t *Table)             { t.reconcile(c) }
+func (c *Reconcile) MinVersion() uint32         { return InitialVersion }
+func (c *Reconcile) isCommand()                 {}
 
 func (c *Reconcile) Size() int {
 	return commandOverhead + len(c.Guard.DirectoryID)
@@ -435,9 +381,8 @@ func (c *UpdateDirectory) Kind() string               { return "update_directory
 func (c *UpdateDirectory) Subject() Subject           { return Subject{} }
 func (c *UpdateDirectory) Sender() (string, []string) { return "", nil }
 func (c *UpdateDirectory) Idempotent() bool           { return false }
-func (c *UpdateDirectory) MinVersion() uint32         { return initialVersion }
-func (c *UpdateDirectory) keepAlive(*Table)           {}
-func (c *UpdateDirectory) apply(t *Table)             { t.updateDirectory(c) }
+func (c *UpdateDirectory) MinVersion() uint32         { return InitialVersion }
+func (c *UpdateDirectory) isCommand()                 {}
 
 func (c *UpdateDirectory) Size() int {
 	n := commandOverhead
@@ -451,10 +396,26 @@ func (c *SyncTokens) Kind() string               { return "sync_tokens" }
 func (c *SyncTokens) Subject() Subject           { return Subject{} }
 func (c *SyncTokens) Sender() (string, []string) { return "", nil }
 func (c *SyncTokens) Idempotent() bool           { return true }
-func (c *SyncTokens) MinVersion() uint32         { return initialVersion }
-func (c *SyncTokens) keepAlive(*Table)           {}
-func (c *SyncTokens) apply(t *Table)             { t.syncTokens(c) }
+func (c *SyncTokens) MinVersion() uint32         { return InitialVersion }
+func (c *SyncTokens) isCommand()                 {}
 
 func (c *SyncTokens) Size() int {
 	return commandOverhead + len(c.Guard.DirectoryID) + len(c.Tokens)
+}
+
+// DeniedClaim returns the first requested or declared claim that access does not allow, or the zero
+// Claim. Declared claims need permission because they can defer other clients.
+func (c *Acquire) DeniedClaim(access *policy.Access, namespace string) Claim {
+	lists := [2][]Claim{c.Claims}
+	if c.Declaration != nil {
+		lists[1] = c.Declaration.Claims
+	}
+	for _, claims := range lists {
+		for _, claim := range claims {
+			if !access.Allows(policy.Lock, namespace, claim.Name) {
+				return claim
+			}
+		}
+	}
+	return Claim{}
 }
