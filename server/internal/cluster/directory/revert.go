@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
@@ -52,22 +53,37 @@ func (n *Node) inquire(ctx context.Context, s state) reports {
 		if endpoints == nil {
 			endpoints = s.dir.GetClusters()[name].GetEndpoints()
 		}
-		ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
-		defer cancel()
-		for _, endpoint := range endpoints {
-			calls.Go(func() {
-				reply, err := n.Transport.Call(ctx, []string{endpoint}, &dirv1.InspectRequest{Name: name, Pinned: s.dir.GetClusters()[name].GetPinned()})
-				if report, ok := reply.(*dirv1.InspectResponse); ok && err == nil {
-					mu.Lock()
-					defer mu.Unlock()
-					all[name] = report
-					cancel()
-				}
-			})
-		}
+		calls.Go(func() {
+			if report := n.inspectAny(ctx, endpoints, &dirv1.InspectRequest{Name: name, Pinned: s.dir.GetClusters()[name].GetPinned()}); report != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				all[name] = report
+			}
+		})
 	}
 	calls.Wait()
 	return all
+}
+
+// inspectAny asks all endpoints of a member at once. It returns the first report, or nil if none answers in time.
+func (n *Node) inspectAny(ctx context.Context, endpoints []string, request *dirv1.InspectRequest) *dirv1.InspectResponse {
+	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
+	defer cancel()
+	var (
+		calls sync.WaitGroup
+		first atomic.Pointer[dirv1.InspectResponse]
+	)
+	for _, endpoint := range endpoints {
+		calls.Go(func() {
+			reply, err := n.Transport.Call(ctx, []string{endpoint}, request)
+			if report, ok := reply.(*dirv1.InspectResponse); ok && err == nil {
+				first.CompareAndSwap(nil, report)
+				cancel()
+			}
+		})
+	}
+	calls.Wait()
+	return first.Load()
 }
 
 // checkCurrent stops this node if a member's report proves that the directory cluster is behind its own past.
