@@ -4,7 +4,8 @@ version: "2"
 
 run:
   timeout: 10m
-  build-tags: [proxies, soak, tracing] # also lint the tests that have their own make targets
+  # The first tag is the Makefile's. The others add the tests that have their own make targets.
+  build-tags: [disable_grpc_modules, proxies, soak, tracing]
 
 linters:
   default: none

@@ -11,8 +11,9 @@ MAKEFLAGS += --no-print-directory
 
 # Builds, tests and linters use the same flags so that they share the build cache. -buildvcs=false
 # allows building a clone owned by another user, which is common in containers. Without a debugger's
-# tables, compilation is faster, and stack traces and profiles are the same.
-export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
+# tables, compilation is faster, and stack traces and profiles are the same. The tag removes gRPC's
+# service mesh support from Google's storage client, which the server uses over HTTP.
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=disable_grpc_modules $(GOFLAGS)
 
 ROOT    := $(CURDIR)
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)

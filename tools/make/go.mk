@@ -21,15 +21,23 @@ server-test:
 # The 28 floods of TestMemoryStaysBounded take several minutes, so they run apart from the rest of their package.
 .PHONY: server-e2e
 server-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
-server-e2e: build seaweedfs earlier-build
+server-e2e: build object-servers earlier-build
 	$(GO_TEST) -count=1 -skip TestMemoryStaysBounded $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./open ./server/test/security/tenants
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./secure ./server/test/security/tenants
 
-# The S3 server of the backup tests.
-.PHONY: seaweedfs
-seaweedfs:
+# The backup tests' servers for S3, Google Cloud Storage and Azure Blob Storage.
+.PHONY: object-servers
+object-servers: .bin/fake-gcs-server tools/emulators/node_modules/ready
 	@$(REQUIRE) weed conda seaweedfs=4.18
+
+# It has the server's flags and versions of Google's libraries, so that they compile once.
+.bin/fake-gcs-server: tools/emulators/go.mod tools/emulators/go.sum
+	GOWORK=off go -C $(<D) build -ldflags='-s -w' -o $(ROOT)/$@ github.com/fsouza/fake-gcs-server
+
+tools/emulators/node_modules/ready: tools/emulators/package-lock.json
+	cd $(<D) && npm ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
 
 .PHONY: go-test
 go-test:
@@ -82,7 +90,7 @@ go-race-concurrent:
 	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
 
 .PHONY: go-race
-go-race: build seaweedfs earlier-build
+go-race: build object-servers earlier-build
 	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \

@@ -9,7 +9,7 @@ import (
 
 // Backup configures scheduled backups and the log archive (HF-24.4).
 type Backup struct {
-	URL             string        `key:"url" protects:"true" help:"directory or s3://BUCKET/PREFIX to which the leader writes backups and its log; set it on every node"`
+	URL             string        `key:"url" protects:"true" help:"directory, or s3://, gs:// or azblob:// URL, to which the leader writes backups and its log; set it on every node"`
 	Interval        time.Duration `key:"interval" default:"1h" help:"time between base backups"`
 	ArchiveInterval time.Duration `key:"archive_interval" default:"2s" help:"time between uploads of new log entries; 0s turns the log archive off"`
 	Retention       time.Duration `key:"retention" default:"7d" help:"how far back a restore can go; 0s never deletes anything"`

@@ -28,7 +28,7 @@ func (s *Server) openBackups() error {
 	var objects store.Store
 	location, err := store.Parse(settings.URL)
 	if err == nil {
-		objects, err = location.Open(s.background, s.config.OpenS3)
+		objects, err = location.Open(s.background, s.config.OpenBucket)
 	}
 	if err != nil {
 		return &ConfigError{"--backup-url: " + err.Error(), "see docs/guides/backup.md"}

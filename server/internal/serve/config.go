@@ -95,9 +95,9 @@ type Config struct {
 	Insecure bool
 	// History configures the lock history (default: disabled).
 	History config.History
-	// Backup configures scheduled backups (default: none). An s3:// URL requires OpenS3.
-	Backup config.Backup
-	OpenS3 store.OpenS3
+	// Backup configures scheduled backups (default: none). The URL of a bucket requires OpenBucket.
+	Backup     config.Backup
+	OpenBucket store.OpenBucket
 	// Audit configures the audit log. It is nil if there is none.
 	Audit *config.Audit
 	// DisableStats turns off lock statistics, but not the lock-level metrics.

@@ -110,7 +110,7 @@ func (w *ward) addNode(key string) *wardNode {
 		TLS: config.TLS{Dir: w.ca.Dir(w.ca.Node("n"))}, Authenticate: true, Auth: config.Auth{AdminTokenFile: w.write(etc, "token", wardToken)},
 		EncryptionKey: encryption.KeySource{Location: w.write(etc, "key", key)},
 		Backup:        config.Backup{URL: "s3://bucket", Interval: time.Hour, ArchiveInterval: 10 * time.Second},
-		OpenS3: func(_ context.Context, u *url.URL) (store.Store, error) {
+		OpenBucket: func(_ context.Context, u *url.URL) (store.Store, error) {
 			return wardBucket{store.Dir(filepath.Join(w.bucket, u.Host)), n}, nil
 		},
 		MemoryLimit: gib, MemoryInUse: func() float64 { return float64(n.memoryUsed.Load()) / 1000 },

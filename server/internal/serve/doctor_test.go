@@ -234,7 +234,7 @@ var mishaps = []mishap{
 		w.restart(1, func(c *Config) { c.Backup.URL = "" })
 		w.settle()
 		w.restart(2, func(c *Config) {
-			c.OpenS3 = func(context.Context, *url.URL) (store.Store, error) { return store.Dir(w.t.TempDir()), nil }
+			c.OpenBucket = func(context.Context, *url.URL) (store.Store, error) { return store.Dir(w.t.TempDir()), nil }
 		})
 	}, want: []string{"warning backups: n1 has no backup store", "warning backups: n2 does not find the newest backup"}},
 	{name: "the store and the key are inside the data directory", size: 1, cause: func(w *ward) {

@@ -24,7 +24,7 @@ func (s *Server) findCluster(ctx context.Context, dir *datadir.Dir) error {
 		Dir: dir, Port: s.port, Peers: s.peers, Join: s.config.Join, LookupHost: s.config.lookupHost,
 		BootstrapExpect: s.config.BootstrapExpect, BootstrapWait: s.config.BootstrapWait, Logger: s.log,
 		CheckStoreUnused: func(ctx context.Context) error {
-			return backup.CheckUnused(ctx, s.config.Backup.URL, s.config.OpenS3)
+			return backup.CheckUnused(ctx, s.config.Backup.URL, s.config.OpenBucket)
 		},
 	}
 	if referee := s.referee.Load(); referee.WaitingFor() != nil {

@@ -14,7 +14,7 @@ const formerPeersWait = 200 * time.Millisecond
 // witnesses returns the sources outside the cluster that the node asks before its first election (HF-10.11).
 func (s *Server) witnesses() (list []rollback.Witness) {
 	if url := s.config.Backup.URL; url != "" {
-		list = append(list, backup.Witness(url, s.config.OpenS3))
+		list = append(list, backup.Witness(url, s.config.OpenBucket))
 	}
 	return list
 }

@@ -185,12 +185,13 @@ func TestOnlyRaftnodeImportsRaft(t *testing.T) {
 	}
 }
 
-// Programs that embed a node, such as users' tests, must not have to compile the AWS SDK.
-func TestOnlyCLIImportsAWS(t *testing.T) {
-	adapters := []string{"internal/security/encryption/awskms", "internal/cluster/backup/store/s3store"}
+// Programs that embed a node, such as users' tests, must not have to compile the cloud SDKs.
+func TestOnlyCLIImportsCloudSDKs(t *testing.T) {
+	adapters := []string{"internal/security/encryption/awskms", "internal/cluster/backup/store/blobstore"}
+	sdks := []string{"gocloud.dev", "github.com/aws", "github.com/Azure", "cloud.google.com", "google.golang.org/api"}
 	for pkg, names := range imports(t) {
 		for _, name := range names {
-			isSDK := strings.HasPrefix(name, "github.com/aws/")
+			isSDK := slices.ContainsFunc(sdks, func(sdk string) bool { return within(name, sdk) })
 			isAdapter := slices.Contains(adapters, strings.TrimPrefix(name, module+"/"))
 			if isSDK && !slices.Contains(adapters, pkg) || isAdapter && !within(pkg, "internal/cli") {
 				t.Errorf("%s imports %s", pkg, name)

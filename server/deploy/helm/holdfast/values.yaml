@@ -66,7 +66,7 @@ persistence:
 
 # To enable backups, set either url or existingClaim. The intervals and retention are in config.backup.
 backup:
-  # For example, s3://BUCKET/PREFIX?region=eu-west-1.
+  # s3://BUCKET/PREFIX?region=REGION, gs://BUCKET/PREFIX or azblob://CONTAINER/PREFIX?storage_account=NAME.
   url: ""
   # A ReadWriteMany claim.
   existingClaim: ""

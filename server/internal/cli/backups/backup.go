@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/blobstore"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -38,11 +38,12 @@ func newBackupCommand(env *cmdutil.Env) *cobra.Command {
 A location is either one backup file, or a store with the base backups and log archive that
 'holdfast server --backup-url' writes:
 
-  locks.hfb, s3://BUCKET/locks.hfb    a file; in S3, its name must end with .hfb
+  locks.hfb, s3://BUCKET/locks.hfb    a file; in a bucket, its name must end with .hfb
   /mnt/backups/, s3://BUCKET/PREFIX   a store
 
-S3 credentials come from the usual AWS environment variables, files and roles. A URL accepts
-?region=REGION, and &endpoint=URL for other S3 servers. See docs/guides/backup.md.`,
+An s3:// URL accepts ?region=REGION, and &endpoint=URL for other S3 servers. Google Cloud Storage
+is gs://BUCKET/PREFIX, and Azure is azblob://CONTAINER/PREFIX?storage_account=NAME. Credentials come
+from the cloud's usual environment variables, files and roles. See docs/guides/backup.md.`,
 	}
 	cmdutil.HelpOnly(cmd)
 	cmd.AddCommand(newBackupSaveCommand(env), newBackupListCommand(env), newBackupInspectCommand(env),
@@ -80,7 +81,7 @@ func withRepository(run func(context.Context, *backup.Repository) error) func(*c
 		var repo *backup.Repository
 		location, err := store.Parse(args[0])
 		if err == nil {
-			repo, err = backup.Open(ctx, location, s3store.Open)
+			repo, err = backup.Open(ctx, location, blobstore.Open)
 		}
 		if err != nil {
 			return exit.Usagef("holdfast backup --help", "%v", err)

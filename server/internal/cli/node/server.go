@@ -16,7 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/s3store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/blobstore"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
@@ -61,7 +61,7 @@ stops it immediately.`,
 			}
 			node.Version, node.Logger = env.Version, newLogger(settings.Log, cmd.ErrOrStderr())
 			node.EncryptionKey.OpenKMS = awskms.Open
-			node.OpenS3 = s3store.Open
+			node.OpenBucket = blobstore.Open
 			for _, warning := range append(config.CheckEnvironment(os.Environ()), settings.Warnings(true)...) {
 				node.Logger.Warn(warning)
 			}

@@ -73,9 +73,9 @@ type Repository struct {
 }
 
 // Open returns the repository at a location; see store.Location.Split. It does not use the network.
-func Open(ctx context.Context, location store.Location, openS3 store.OpenS3) (*Repository, error) {
+func Open(ctx context.Context, location store.Location, openBucket store.OpenBucket) (*Repository, error) {
 	root, file := location.Split()
-	s, err := root.Open(ctx, openS3)
+	s, err := root.Open(ctx, openBucket)
 	return &Repository{s, root, file}, err
 }
 

@@ -100,9 +100,9 @@ func (r *Repository) successor(ctx context.Context, last Object, later []Timelin
 }
 
 // Witness returns the store at url as a source of evidence for a starting node.
-func Witness(url string, openS3 store.OpenS3) rollback.Witness {
+func Witness(url string, openBucket store.OpenBucket) rollback.Witness {
 	return rollback.Witness{Name: "the backup store", Ask: func(ctx context.Context, self rollback.Self) (rollback.Evidence, error) {
-		evidence, err := withStore(ctx, url, openS3, func(r *Repository) (rollback.Evidence, error) {
+		evidence, err := withStore(ctx, url, openBucket, func(r *Repository) (rollback.Evidence, error) {
 			return r.testify(ctx, Incarnation{self.Incarnation.ClusterID, self.Incarnation.Epoch})
 		})
 		if evidence.Kind == rollback.Diverged {

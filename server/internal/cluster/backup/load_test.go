@@ -147,3 +147,21 @@ func TestRestoreExceedsMarkedEpochs(t *testing.T) {
 		t.Errorf("got %q, want a warning about the marker", warnings)
 	}
 }
+
+// HF-24.9: a bucket takes an object with the content of a write for that write's own.
+func TestMarkersOfEqualRestoresDiffer(t *testing.T) {
+	const epoch = locktable.MaxEpoch - 10
+	f := newFixture(t, "c1", t.TempDir())
+	f.base()
+	var markers [2]string
+	for i := range markers {
+		_, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), recovery.Options{Dir: t.TempDir(), Epoch: epoch, AllowFutureEpoch: true})
+		check(t, err)
+		key := fmt.Sprint(markerPrefix("c1"), epoch)
+		markers[i] = string(readFile(t, f.repo.root.Join(key)))
+		check(t, f.repo.store.Delete(t.Context(), key))
+	}
+	if markers[0] == markers[1] {
+		t.Errorf("got %q twice, want two different markers", markers[0])
+	}
+}

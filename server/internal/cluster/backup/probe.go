@@ -18,8 +18,8 @@ func (s *Scheduler) Location() store.Location { return s.config.Location }
 // Probe tests whether this node could write backups if it were the leader, and reports whether it finds a base
 // backup that reaches index (HF-26.9). On the leader, it also fails if findDamage finds any.
 //
-// In a directory, it creates a file and deletes it. In S3, where a bucket may keep deleted objects or forbid
-// their deletion, it leaves one small object. S3 checks the permission before it refuses to replace that.
+// In a directory, it creates a file and deletes it. In a bucket, which may keep deleted objects or forbid
+// their deletion, it leaves one small object. A bucket checks the permission before it refuses to replace that.
 func (s *Scheduler) Probe(ctx context.Context, index uint64) (found bool, err error) {
 	in, isDirectory := s.config.Source.incarnation(), s.config.Location.Path() != ""
 	if in.ClusterID == "" {
@@ -29,14 +29,11 @@ func (s *Scheduler) Probe(ctx context.Context, index uint64) (found bool, err er
 	if isDirectory {
 		key += "-" + rand.Text()
 	}
-	err = s.repo.store.Put(ctx, key, func(dst io.Writer) error {
-		_, err := io.WriteString(dst, "written by holdfast cluster doctor\n")
-		return err
-	})
+	err = s.repo.createTwice(ctx, key)
 	if isDirectory && err == nil {
 		err = s.repo.store.Delete(ctx, key)
 	}
-	if err != nil && !errors.Is(err, fs.ErrExist) {
+	if err != nil {
 		return false, err
 	}
 	bases, err := s.repo.objects(ctx, in, Base, index)
@@ -47,6 +44,23 @@ func (s *Scheduler) Probe(ctx context.Context, index uint64) (found bool, err er
 		}
 	}
 	return len(bases) > 0, err
+}
+
+// createTwice succeeds if the store refuses to replace the object at key, which may exist already.
+func (r *Repository) createTwice(ctx context.Context, key string) error {
+	for range 2 {
+		err := r.store.Put(ctx, key, func(dst io.Writer) error {
+			_, err := fmt.Fprintf(dst, "written by holdfast cluster doctor (%s)\n", rand.Text())
+			return err
+		})
+		if errors.Is(err, fs.ErrExist) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return errors.New("the store ignores the condition of a write, such as If-None-Match, so two restores could take the same epoch")
 }
 
 var (

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
 
@@ -71,10 +73,11 @@ func (r *Repository) Restore(ctx context.Context, state *State, opts recovery.Op
 		ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 		defer cancel()
 		err := r.store.Put(ctx, fmt.Sprint(prefix, epoch), func(w io.Writer) error {
-			_, err := fmt.Fprintf(w, "A restore of %v reserved epoch %d. Keep this file with the backup.\n%s", state.Point, epoch, markerFormat)
+			// The random ID tells this marker from that of another restore of the same state.
+			_, err := fmt.Fprintf(w, "Restore %s of %v reserved epoch %d. Keep this file with the backup.\n%s", rand.Text(), state.Point, epoch, markerFormat)
 			return err
 		})
-		if errors.Is(err, fs.ErrExist) {
+		if errors.Is(err, fs.ErrExist) || errors.Is(err, store.ErrConflict) {
 			return recovery.ErrEpochTaken
 		}
 		markerErr = cmp.Or(markerErr, err)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -135,6 +136,12 @@ func (r *Repository) Receive(ctx context.Context, src io.Reader) (Info, error) {
 	}
 	key := cmp.Or(r.file, object.key())
 	object.Location = r.root.Join(key)
+	if r.IsFile() && r.root.Path() == "" { // some S3 servers ignore the condition of a write
+		if existing, _, err := r.store.Get(ctx, key); err == nil { // the caller need not have the permission
+			existing.Close()
+			return Info{}, writeError(object.Location, fs.ErrExist)
+		}
+	}
 	err = r.store.Put(ctx, key, func(dst io.Writer) error {
 		if _, err := start.WriteTo(dst); err != nil {
 			return err

@@ -15,13 +15,13 @@ const unusedCheckTimeout = 5 * time.Second
 
 // CheckUnused returns an Error unless the store at url can be read and has no backups. Only then may a new
 // cluster be bootstrapped with it (HF-10.9). An empty url passes.
-func CheckUnused(ctx context.Context, url string, openS3 store.OpenS3) error {
+func CheckUnused(ctx context.Context, url string, openBucket store.OpenBucket) error {
 	if url == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, unusedCheckTimeout)
 	defer cancel()
-	found, err := withStore(ctx, url, openS3, func(r *Repository) ([]Timeline, error) { return r.findTimelines(ctx) })
+	found, err := withStore(ctx, url, openBucket, func(r *Repository) ([]Timeline, error) { return r.findTimelines(ctx) })
 	const unreadable = "--backup-url cannot be read, so it may have the backups of an earlier cluster: %w"
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -37,7 +37,7 @@ func CheckUnused(ctx context.Context, url string, openS3 store.OpenS3) error {
 
 // withStore calls read with the store at url, and returns when ctx ends at the latest. A directory must exist,
 // because one that is not mounted yet would pass for an empty store.
-func withStore[T any](ctx context.Context, url string, openS3 store.OpenS3, read func(*Repository) (T, error)) (zero T, err error) {
+func withStore[T any](ctx context.Context, url string, openBucket store.OpenBucket, read func(*Repository) (T, error)) (zero T, err error) {
 	location, err := store.Parse(url)
 	if err != nil {
 		return zero, err
@@ -45,7 +45,7 @@ func withStore[T any](ctx context.Context, url string, openS3 store.OpenS3, read
 	var result T
 	done := make(chan error, 1)
 	go func() { // a call to a network file system cannot be cancelled
-		s, err := location.Open(ctx, openS3)
+		s, err := location.Open(ctx, openBucket)
 		if err == nil && location.Path() != "" {
 			_, err = os.Stat(location.Path())
 		}

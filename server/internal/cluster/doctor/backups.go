@@ -51,7 +51,7 @@ func (e *exam) schedule(backup *v1.BackupStatus) {
 // store checks that a member could continue the leader's backups, and that they would outlive the member. A
 // standby may have a store of its own, or none.
 func (e *exam) store(m member, leader *v1.BackupStatus) {
-	const elsewhere = "set --backup-url on every node to the same S3 bucket or network file system"
+	const elsewhere = "set --backup-url on every node to the same bucket or network file system"
 	id, store := m.GetNodeId(), m.exam.GetStore()
 	if store.GetPlacement() == peerv1.Placement_PLACEMENT_DATA_DIRECTORY {
 		e.report(Critical, elsewhere, "the backup store of %s, %s, is inside its data directory and would be lost with it", id, store.GetStore())

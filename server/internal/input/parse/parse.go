@@ -70,7 +70,7 @@ var pathSlips = []struct {
 	{regexp.MustCompile(`\$[{(]|(^|/)\$[A-Za-z_]|^%\w+%|\{\{`), "contains a variable that has not been expanded"},
 	{regexp.MustCompile(`^--`), "begins with --, so it looks like a flag that follows a missing value"},
 	{regexp.MustCompile(`\s#(\s|$)`), "contains a # comment, which would be part of the path"},
-	{regexp.MustCompile(`(?i)^([a-z][a-z0-9+.-]+://|(s3|file|https?|awskms):)`), "looks like a URL, but would be used as a local path"},
+	{regexp.MustCompile(`(?i)^([a-z][a-z0-9+.-]+://|(s3|gs|azblob|file|https?|awskms):)`), "looks like a URL, but would be used as a local path"},
 }
 
 // Path checks the path of a file or directory, which may be empty. It performs no I/O.

@@ -41,6 +41,8 @@ func TestPath(t *testing.T) {
 		"%HOME%/data":  "variable",
 		"--bootstrap":  "missing value",
 		"/data # mine": "comment",
+		"gs:/bucket":   "URL",
+		"azblob:/c":    "URL",
 		"s3:/bucket":   "URL",
 		"gs://bucket":  "URL",
 

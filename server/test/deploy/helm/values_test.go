@@ -53,6 +53,8 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 		"encryption.kmsKeyArn=alias/holdfast":                      "/encryption/kmsKeyArn",
 		"encryption.kmsKeyArn=arn:aws:kms:r:111122223333:key/1":    "at most one of encryption.",
 		"backup.url=/tmp":                                          "/backup/url",
+		"backup.url=gs://backups":                                  "at most one of backup.",
+		"backup.url=azblob://backups":                              "at most one of backup.",
 		"backup.url=s3://backups":                                  "at most one of backup.",
 		"backup.restoreCheck.schedule=weekly":                      "/backup/restoreCheck/schedule",
 		"backup.existingClaim=,recovery.step=restore":              "requires backup.url",

@@ -2,11 +2,9 @@ package backup
 
 import (
 	"bytes"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +15,6 @@ import (
 	"github.com/creack/pty"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 )
 
 const policy = `
@@ -29,67 +26,9 @@ quotas:
   - {namespace: throttled, rate: 7, burst: 7}
 `
 
-func TestS3(t *testing.T) {
-	t.Parallel()
-	s3 := startS3(t)
-	t.Run("store", func(t *testing.T) { testStore(t, s3.open(t, "contract/a b+c=ü")) }) // the signature covers the escaping
-	t.Run("point-in-time recovery", func(t *testing.T) { testPointInTimeRecovery(t, s3) })
-}
-
-func TestDirectoryStore(t *testing.T) {
-	t.Parallel()
-	testStore(t, store.Dir(filepath.Join(t.TempDir(), "new")))
-}
-
-// HF-24.3
-func testStore(t *testing.T, s store.Store) {
-	ctx := t.Context()
-	for key, size := range map[string]int{"d/small": 10, "d/multipart": 20 << 20} {
-		data := make([]byte, size)
-		_, _ = rand.Read(data) // so that the order of the parts matters
-		if err := s.Put(ctx, key, content(data, io.ErrNoProgress)); !errors.Is(err, io.ErrNoProgress) {
-			t.Fatalf("aborting %s: got %v", key, err)
-		}
-		check(t, s.Put(ctx, key, content(data, nil)))
-		if err := s.Put(ctx, key, content(data[1:], nil)); !errors.Is(err, fs.ErrExist) {
-			t.Fatalf("replacing %s: got %v, want %v", key, err, fs.ErrExist)
-		}
-		r, _, err := s.Get(ctx, key)
-		check(t, err)
-		got, err := io.ReadAll(r)
-		check(t, errors.Join(err, r.Close()))
-		if !bytes.Equal(got, data) {
-			t.Fatalf("%s: got %d bytes, want the %d original ones", key, len(got), size)
-		}
-	}
-	wantList := func(dir, after, want string) {
-		var got []string
-		for child, err := range s.List(ctx, dir, after) {
-			check(t, err)
-			got = append(got, child.Name)
-		}
-		if strings.Join(got, " ") != want {
-			t.Errorf("%q after %q: got %v, want %s", dir, after, got, want)
-		}
-	}
-	wantList("", "", "d")
-	wantList("missing/", "", "")
-	wantList("d/", "m", "multipart small")
-	wantList("d/", "multipart", "small")
-	check(t, errors.Join(s.Delete(ctx, "d/small"), s.Delete(ctx, "d/small")))
-	wantList("d/", "", "multipart")
-
-	var pages []string // S3 lists 1,000 objects at a time
-	for i := range 1010 {
-		pages = append(pages, fmt.Sprintf("%04d", i))
-		check(t, s.Put(ctx, "pages/"+pages[i], content(nil, nil)))
-	}
-	wantList("pages/", "0004", strings.Join(pages[5:], " "))
-}
-
 // HF-24.4, HF-24.5, HF-24.7, HF-24.8, HF-24.10
-func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
-	url := s3.url("prod/locks")
+func testPointInTimeRecovery(t *testing.T, server objectServer) {
+	url := server.url("prod/locks")
 	c := startCluster(t, 3, "--backup-url", url, "--backup-archive-interval=200ms")
 	c.awaitStatus("there is a base backup", func(s *v1.BackupStatus) bool { return s.GetLastBackupTime() != nil })
 	c.succeeds("", "policy", "apply", "-f", writeFile(t, []byte(policy)))
@@ -98,7 +37,7 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 	leader := c.awaitArchived(first).GetLeaderId()
 
 	// Locking and failover work while the store hangs, and the new leader archives what the old one did not.
-	check(t, s3.Process.Signal(syscall.SIGSTOP))
+	check(t, server.Process.Signal(syscall.SIGSTOP))
 	c.acquire("second")
 	c.awaitStatus("the lag grows", func(s *v1.BackupStatus) bool { return s.GetArchiveLag().AsDuration() > time.Second })
 	for _, n := range c.Nodes {
@@ -107,13 +46,13 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 		}
 	}
 	c.acquire("third")
-	check(t, s3.Process.Signal(syscall.SIGCONT))
+	check(t, server.Process.Signal(syscall.SIGCONT))
 	beforeMistake := time.Now().UTC().Format(time.RFC3339Nano)
 	c.succeeds("", "policy", "apply", "-f", writeFile(t, []byte("roles: []")), "--allow-empty", "--yes")
 	last := c.acquire("fourth")
 	c.awaitArchived(last)
 
-	file := s3.url("manual.hfb")
+	file := server.url("manual.hfb")
 	c.succeeds("checksums correct", "backup", "save", file)
 	c.fails("already exists", "backup", "save", file)
 	c.succeeds("4 grants", "backup", "verify", file)
@@ -123,7 +62,7 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 		}
 	}
 	c.succeeds("restorable from", "backup", "list", url)
-	c.fails("NoSuchBucket", "backup", "list", strings.Replace(url, "backups", "missing", 1))
+	c.fails(server.missingBucket, "backup", "list", strings.Replace(url, "backups", "missing", 1))
 	index := first.GetStamp().GetIndex()
 	before, at := c.verify(url, "--to-index", fmt.Sprint(index-1)), c.verify(url, "--to-index", fmt.Sprint(index))
 	if before.Grants != 0 || at.Grants != 1 {
@@ -136,10 +75,13 @@ func testPointInTimeRecovery(t *testing.T, s3 s3Server) {
 	unchanged(t, tmp, func() {
 		reader.succeeds("became leader", "backup", "verify", url, "--latest", "--max-age=2h", "--rehearse")
 	})
-	reader.fails("AccessDenied", "backup", "save", url)
-	// HF-26.9: the doctor's probe relies on S3 to check the permission even if the object exists.
-	reader.fails("AccessDenied", "backup", "save", file)
-	reader.succeeds("cannot be recorded", "backup", "restore", url, "--dir", tmp)
+	if server.hasIdentities {
+		reader.fails("AccessDenied", "backup", "save", url)
+		reader.succeeds("cannot be recorded", "backup", "restore", url, "--dir", tmp)
+		// HF-26.9: the doctor's probe relies on S3 to check the permission even if the object exists.
+		reader.env = append(reader.env, "AWS_ACCESS_KEY_ID=lister")
+		reader.fails("AccessDenied", "backup", "save", file)
+	}
 	c.awaitArchived(c.acquire("after-rehearsal"))
 
 	c.destroy()

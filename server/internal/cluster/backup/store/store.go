@@ -1,4 +1,4 @@
-// Package store keeps immutable objects in a directory or an S3 bucket.
+// Package store keeps immutable objects in a directory or a bucket.
 package store
 
 import (
@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
@@ -19,7 +20,8 @@ import (
 // Store holds objects under slash-separated keys. Implementations are safe for concurrent use.
 type Store interface {
 	// Put durably creates an object with what write produces. The object appears complete or not at all.
-	// If the key is taken, Put changes nothing and returns an error that matches fs.ErrExist.
+	// If the key is taken, Put changes nothing and returns an error that matches fs.ErrExist. It may succeed
+	// instead if the object has the same content, so callers that compete for a key must write different ones.
 	Put(ctx context.Context, key string, write func(io.Writer) error) error
 	// Get opens an object and returns its size in bytes.
 	Get(ctx context.Context, key string) (io.ReadCloser, int64, error)
@@ -30,6 +32,9 @@ type Store interface {
 	Delete(ctx context.Context, key string) error
 }
 
+// ErrConflict means that Put has failed after the store reported a concurrent write. The key may be taken or free.
+var ErrConflict = errors.New("another request is writing the same object")
+
 // Child is an object or a directory.
 type Child struct {
 	Name  string
@@ -37,9 +42,12 @@ type Child struct {
 	IsDir bool
 }
 
-// OpenS3 opens an s3://BUCKET/PREFIX URL without using the network. Callers supply it, so that only the
-// holdfast command links the AWS SDK.
-type OpenS3 func(ctx context.Context, u *url.URL) (Store, error)
+// OpenBucket opens the URL of a bucket without using the network. Callers supply it, so that only the
+// holdfast command links the cloud SDKs.
+type OpenBucket func(ctx context.Context, u *url.URL) (Store, error)
+
+// bucketSchemes stand for S3, Google Cloud Storage and Azure Blob Storage.
+var bucketSchemes = []string{"s3", "gs", "azblob"}
 
 // Extension ends the name of a backup file.
 const Extension = ".hfb"
@@ -47,10 +55,10 @@ const Extension = ".hfb"
 // Location names a store or a single object.
 type Location struct {
 	path string   // set for the local file system
-	url  *url.URL // set for S3
+	url  *url.URL // set for a bucket
 }
 
-// Parse accepts a path, file:///PATH or s3://BUCKET/PATH. It performs no I/O.
+// Parse accepts a path, file:///PATH or SCHEME://BUCKET/PATH. It performs no I/O.
 func Parse(s string) (Location, error) {
 	if s == "" {
 		return Location{}, errors.New("the location is empty")
@@ -64,13 +72,13 @@ func Parse(s string) (Location, error) {
 	switch u, err := url.Parse(s); {
 	case err != nil:
 	case u.User != nil:
-		return Location{}, errors.New("the URL must not contain credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return Location{}, errors.New("the URL must not contain credentials; set them in the environment, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	case u.Scheme == "file" && u.Host == "" && u.Path != "" && u.RawQuery == "":
 		return Location{path: u.Path}, parse.Path(u.Path)
-	case u.Scheme == "s3" && u.Host != "":
+	case slices.Contains(bucketSchemes, u.Scheme) && u.Host != "":
 		return Location{url: u}, nil
 	}
-	return Location{}, errors.New("the location must be a path, file:///PATH or s3://BUCKET/PATH")
+	return Location{}, errors.New("the location must be a path, file:///PATH, s3://BUCKET/PATH, gs://BUCKET/PATH or azblob://CONTAINER/PATH")
 }
 
 // String returns the location without the URL's query.
@@ -78,10 +86,10 @@ func (l Location) String() string {
 	if l.url == nil {
 		return l.path
 	}
-	return "s3://" + l.url.Host + l.url.Path
+	return l.url.Scheme + "://" + l.url.Host + l.url.Path
 }
 
-// Path returns the path in the local file system, or "" for S3.
+// Path returns the path in the local file system, or "" for a bucket.
 func (l Location) Path() string { return l.path }
 
 // Join returns the location of a key, for display.
@@ -108,13 +116,13 @@ func (l Location) Split() (root Location, key string) {
 	return Location{path: filepath.Dir(l.path)}, filepath.Base(l.path)
 }
 
-// Open returns the store at l. openS3 may be nil.
-func (l Location) Open(ctx context.Context, openS3 OpenS3) (Store, error) {
+// Open returns the store at l. openBucket may be nil.
+func (l Location) Open(ctx context.Context, openBucket OpenBucket) (Store, error) {
 	switch {
 	case l.url == nil:
 		return Dir(l.path), nil
-	case openS3 == nil:
-		return nil, fmt.Errorf("open %s: this program does not support S3", l)
+	case openBucket == nil:
+		return nil, fmt.Errorf("open %s: this program supports only directories", l)
 	}
-	return openS3(ctx, l.url)
+	return openBucket(ctx, l.url)
 }

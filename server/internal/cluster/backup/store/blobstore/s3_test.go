@@ -1,63 +1,20 @@
-package s3store
+package blobstore
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials/ssocreds"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// isolate removes all AWS settings and credentials until the test ends, and disables the instance
-// metadata service. It then applies env, a list of NAME=value pairs that are separated by spaces.
-func isolate(t *testing.T, env string) {
-	for _, pair := range os.Environ() {
-		if name, _, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
-			t.Setenv(name, "") // restores it later
-			if err := os.Unsetenv(name); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
-	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
-	for pair := range strings.FieldsSeq(env) {
-		name, value, _ := strings.Cut(pair, "=")
-		t.Setenv(name, value)
-	}
-}
-
-// staticKeys is an argument for isolate that sets static credentials.
-const staticKeys = " AWS_ACCESS_KEY_ID=static AWS_SECRET_ACCESS_KEY=secret "
-
-func writeFile(t *testing.T, content string) string {
-	file := filepath.Join(t.TempDir(), "file")
-	check(t, os.WriteFile(file, []byte(content), 0o600))
-	return file
-}
-
-func openURL(t *testing.T, s string) (*bucket, error) {
-	u, err := url.Parse(s)
-	check(t, err)
-	return open(t.Context(), u)
-}
-
-func TestOpenResolvesAddress(t *testing.T) {
+func TestS3ResolvesAddress(t *testing.T) {
 	services := " AWS_CONFIG_FILE=" + writeFile(t, "[default]\nservices = s\n[services s]\ns3 =\n  endpoint_url = http://file.test\n")
 	for _, c := range []struct{ url, env, want string }{
 		{"abc/p/q", "", "https://abc.s3.eu-west-1.amazonaws.com/p/q/k"},
@@ -72,7 +29,9 @@ func TestOpenResolvesAddress(t *testing.T) {
 		{"abc?s3ForcePathStyle=true&disable_https=true", "", "http://s3.eu-west-1.amazonaws.com/abc/k"},
 		{"abc?endpoint=https://s3.test/base/", "AWS_ENDPOINT_URL_S3=http://env.test", "https://s3.test/base/abc/k"},
 		{"abc?endpoint=https://s3.test&use_path_style=false", "", "https://abc.s3.test/k"},
-		{"abc?endpoint=https://s3.test&use_path_style=false&hostname_immutable=true", "", "https://s3.test/abc/k"},
+		{"a.b.c?endpoint=http://s3.test&use_path_style=false", "", "http://s3.test/a.b.c/k"},
+		{"abc?endpoint=https://s3.test&fips=true", "AWS_USE_DUALSTACK_ENDPOINT=true", "https://s3.test/abc/k"},
+		{"abc/v1../__0x41__", "", "https://abc.s3.eu-west-1.amazonaws.com/v1../__0x41__/k"},
 		{"abc", "AWS_ENDPOINT_URL=http://127.0.0.1:1" + services, "http://127.0.0.1:1/abc/k"},
 		{"abc", "AWS_ENDPOINT_URL=http://all.test AWS_ENDPOINT_URL_S3=http://env.test", "http://abc.env.test/k"},
 		{"abc", services, "http://abc.file.test/k"},
@@ -80,23 +39,19 @@ func TestOpenResolvesAddress(t *testing.T) {
 
 		{"abc", "AWS_REGION=", "no AWS region"},
 		{"abc?color=red", "", `unknown query parameter "color"`},
-		{"abc?fips=maybe", "", `invalid query parameter "fips"`},
-		{"abc?ssetype=rot13", "", "must be one of AES256"},
+		{"abc?fips=maybe", "", "invalid value for fips"},
+		{"abc?ssetype=rot13", "", "must be one of [AES256"},
 		{"abc?endpoint=s3.test", "", "must be an http:// or https:// URL"},
 		{"abc?accelerate=true&fips=true", "", "accelerate cannot be combined"},
-		{"abc?role_duration=1h", "", "require role"},
-		{"abc?role=arn:r&anonymous=true", "", "cannot be combined with anonymous"},
+		{"abc?role_duration=1h", "", `"role" is required`},
+		{"abc?role=arn:r&anonymous=true", "", "not supported with anonymous"},
+		{"abc?accelerate=maybe", "", `invalid query parameter "accelerate"`},
+		{"abc--use1-az4--x-s3", "", "directory buckets"},
+		{"abc?endpoint=https://storage.googleapis.com", "", "use a gs:// URL"},
 	} {
 		t.Run(c.url, func(t *testing.T) {
-			isolate(t, "AWS_REGION=eu-west-1 "+c.env)
-			b, err := openURL(t, "s3://"+c.url)
-			if err != nil {
-				if !strings.Contains(err.Error(), c.want) {
-					t.Errorf("got %v, want %s", err, c.want)
-				}
-			} else if got := b.request(http.MethodGet, b.prefix+"k", nil).URL.String(); got != c.want {
-				t.Errorf("got %s, want %s", got, c.want)
-			}
+			isolate(t, staticKeys+"AWS_REGION=eu-west-1 "+c.env)
+			wantAddress(t, "s3://"+c.url, c.want)
 		})
 	}
 }
@@ -135,7 +90,7 @@ func credentialServer(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestOpenFindsCredentials(t *testing.T) {
+func TestS3FindsCredentials(t *testing.T) {
 	provider := httptest.NewServer(http.HandlerFunc(credentialServer))
 	defer provider.Close()
 	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -174,14 +129,61 @@ func TestOpenFindsCredentials(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			isolate(t, c.env+" AWS_ENDPOINT_URL_STS="+provider.URL)
-			b, err := openURL(t, "s3://abc?region=eu-west-1&endpoint="+s3.URL+c.query)
-			check(t, err)
-			r, _, err := b.Get(t.Context(), "k")
-			check(t, err)
-			defer r.Close()
-			if got, err := io.ReadAll(r); err != nil || string(got) != c.want {
+			if got, err := read(t, openLocal(t, "s3://abc?region=eu-west-1&endpoint="+s3.URL+c.query)); err != nil || got != c.want {
 				t.Errorf("got %q, %v, want %q", got, err, c.want)
 			}
 		})
 	}
+	t.Run("a role keeps the other parameters", func(t *testing.T) {
+		isolate(t, staticKeys+"AWS_ENDPOINT_URL_STS="+provider.URL+" AWS_CONFIG_FILE="+writeFile(t,
+			"[profile private]\nendpoint_url = https://s3.test\naws_access_key_id = static\naws_secret_access_key = s\n"))
+		wantAddress(t, "s3://abc?region=eu-west-1&profile=private&role="+role, "https://abc.s3.test/k")
+	})
+	t.Run("a missing role is not a missing object", func(t *testing.T) {
+		noRole := httptest.NewServer(http.NotFoundHandler())
+		defer noRole.Close()
+		isolate(t, "AWS_EC2_METADATA_DISABLED=false AWS_EC2_METADATA_SERVICE_ENDPOINT="+noRole.URL)
+		wantError(t, openLocal(t, "s3://abc?region=eu-west-1&endpoint="+s3.URL).Delete(t.Context(), "k"), "credentials")
+	})
+}
+
+func TestS3ListRejectsIncompleteResponses(t *testing.T) {
+	isolate(t, staticKeys)
+	for body, want := range map[string]string{
+		"<ListBucketResult><Contents><Key>a</Key></Contents>":                  "unexpected EOF",
+		"<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>": "no continuation token",
+	} {
+		_, err := list(t, openFake(t, s3URL, replying(http.StatusOK, body)), "")
+		wantError(t, err, want)
+	}
+}
+
+func TestS3ListsTheLiteralPrefix(t *testing.T) {
+	isolate(t, staticKeys)
+	s := openFake(t, "s3://abc/v1../__0x41__?region=eu-west-1", func(req *http.Request) (*http.Response, error) {
+		const prefix = "v1../__0x41__/"
+		if q := req.URL.Query(); q.Get("prefix") != prefix || q.Get("start-after") != prefix+"a" {
+			t.Errorf("got the query %s, want the prefix %s", req.URL.RawQuery, prefix)
+		}
+		// The object has no date.
+		return reply(req, http.StatusOK, "<ListBucketResult><Contents><Key>"+prefix+"b</Key></Contents></ListBucketResult>"), nil
+	})
+	if got, err := list(t, s, "a"); err != nil || got != "b" {
+		t.Errorf("got %q, %v, want b", got, err)
+	}
+}
+
+func TestS3CorrectsClockSkew(t *testing.T) {
+	isolate(t, staticKeys)
+	synctest.Test(t, func(t *testing.T) {
+		s := openFake(t, s3URL, func(req *http.Request) (*http.Response, error) {
+			now, resp := time.Now().Add(time.Hour).UTC(), reply(req, http.StatusOK, "")
+			if signed, _ := time.Parse("20060102T150405Z", req.Header.Get("X-Amz-Date")); now.Sub(signed).Abs() > 15*time.Minute {
+				resp = reply(req, http.StatusForbidden, s3Error("RequestTimeTooSkewed"))
+			}
+			resp.Header.Set("Date", now.Format(http.TimeFormat))
+			return resp, nil
+		})
+		check(t, s.Put(t.Context(), "k", zeros(1)))
+	})
 }
