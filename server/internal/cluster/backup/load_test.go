@@ -150,7 +150,7 @@ func TestRestoreExceedsMarkedEpochs(t *testing.T) {
 
 // HF-24.9: a bucket takes an object with the content of a write for that write's own.
 func TestMarkersOfEqualRestoresDiffer(t *testing.T) {
-	const epoch = locktable.MaxEpoch - 10
+	const epoch = lockcmd.MaxEpoch - 10
 	f := newFixture(t, "c1", t.TempDir())
 	f.base()
 	var markers [2]string
