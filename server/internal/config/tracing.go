@@ -2,6 +2,8 @@ package config
 
 import (
 	"cmp"
+	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -30,68 +32,109 @@ func (t Tracing) Validate() error {
 	case t.MaxRate < 1 || t.MaxRate > maxTracingRate:
 		return Errorf("", "--tracing-max-rate %d: must be between 1 and %d", t.MaxRate, maxTracingRate)
 	case t.Endpoint != "":
-		return checkCollectorURL("--tracing-endpoint", t.Endpoint)
+		if _, err := parse.URL(t.Endpoint); err != nil { // the error does not quote the URL, which may contain a password
+			return Errorf("for example http://localhost:4318; put credentials in OTEL_EXPORTER_OTLP_HEADERS", "--tracing-endpoint: %v", err)
+		}
 	}
 	return nil
 }
 
-// Resolve returns nil if tracing is off. Otherwise it returns the settings with Protocol and
-// SampleRatio filled in from the standard OpenTelemetry variables, which rank below the settings.
-func (t Tracing) Resolve(getenv func(string) string) (*Tracing, error) {
-	keyword := func(name string) string { return strings.ToLower(strings.TrimSpace(getenv(name))) }
-	variable := func(suffix string) string {
-		if specific := "OTEL_EXPORTER_OTLP_TRACES_" + suffix; getenv(specific) != "" {
-			return specific
-		}
-		return "OTEL_EXPORTER_OTLP_" + suffix
-	}
-	endpoint, sampler := cmp.Or(t.Endpoint, keyword(variable("ENDPOINT"))), keyword("OTEL_TRACES_SAMPLER")
-	enabled := endpoint != "" && keyword("OTEL_SDK_DISABLED") != "true" && sampler != "always_off" &&
-		strings.Contains(cmp.Or(keyword("OTEL_TRACES_EXPORTER"), "otlp"), "otlp")
-	switch {
-	case !*cmp.Or(t.Enabled, &enabled):
-		return nil, nil
-	case endpoint == "":
-		return nil, Errorf("set --tracing-endpoint or OTEL_EXPORTER_OTLP_ENDPOINT", "--tracing-enabled requires an endpoint")
-	}
-	switch protocol := cmp.Or(t.Protocol, keyword(variable("PROTOCOL"))); protocol {
-	case "", "http", "http/protobuf", "http/json":
-		t.Protocol = "http"
-	case "grpc":
-		t.Protocol = protocol
-	default:
-		return nil, Errorf("", "%s %q: must be http/protobuf, http/json or grpc", variable("PROTOCOL"), protocol)
-	}
-	var err error
-	if t.SampleRatio == nil {
-		t.SampleRatio, err = samplerRatio(sampler, keyword("OTEL_TRACES_SAMPLER_ARG"))
-	}
-	return &t, cmp.Or(err, checkCollectorURL(variable("ENDPOINT"), endpoint))
+// TraceExport says where a node sends its spans, and how many.
+type TraceExport struct {
+	URL         *url.URL // with the path for traces; nil if tracing is off
+	GRPC        bool
+	SampleRatio float64
+	// Warnings lists the OTEL_* variables that are ignored. They are often set for all workloads at once, so
+	// the OpenTelemetry specification forbids failing on them.
+	Warnings []string
 }
 
-// samplerRatio treats every sampler as parent-based, since anything else would break callers' traces.
-func samplerRatio(sampler, argument string) (*float64, error) {
+func (e *TraceExport) warnf(format string, args ...any) {
+	e.Warnings = append(e.Warnings, fmt.Sprintf(format, args...))
+}
+
+// otelEnv looks up the standard OpenTelemetry variables.
+type otelEnv func(string) string
+
+func (env otelEnv) keyword(name string) string { return strings.ToLower(strings.TrimSpace(env(name))) }
+
+// exporterVariable returns the name of the variable that applies to traces.
+func (env otelEnv) exporterVariable(suffix string) string {
+	if specific := "OTEL_EXPORTER_OTLP_TRACES_" + suffix; env.keyword(specific) != "" {
+		return specific
+	}
+	return "OTEL_EXPORTER_OTLP_" + suffix
+}
+
+// Resolve combines valid settings with the standard OpenTelemetry variables, which rank below them.
+func (t Tracing) Resolve(getenv func(string) string) (TraceExport, error) {
+	var export TraceExport
+	env := otelEnv(getenv)
+	enabled := cmp.Or(t.Endpoint, env.keyword(env.exporterVariable("ENDPOINT"))) != "" &&
+		env.keyword("OTEL_SDK_DISABLED") != "true" && env.keyword("OTEL_TRACES_SAMPLER") != "always_off" &&
+		strings.Contains(cmp.Or(env.keyword("OTEL_TRACES_EXPORTER"), "otlp"), "otlp")
+	if !*cmp.Or(t.Enabled, &enabled) {
+		return export, nil
+	}
+	switch protocol := cmp.Or(t.Protocol, env.keyword(env.exporterVariable("PROTOCOL"))); protocol {
+	case "", "http", "http/protobuf", "http/json":
+	case "grpc":
+		export.GRPC = true
+	default:
+		export.warnf("ignoring %s %q: must be http/protobuf, http/json or grpc", env.exporterVariable("PROTOCOL"), protocol)
+	}
+	var err error
+	export.URL, err = t.collectorURL(env, export.GRPC)
+	switch {
+	case err != nil && t.Enabled != nil:
+		return export, Errorf("set --tracing-endpoint or OTEL_EXPORTER_OTLP_ENDPOINT", "--tracing-enabled requires an endpoint: %v", err)
+	case err != nil: // no default applies, because the headers are meant for that collector
+		export.warnf("tracing is off: %v", err)
+	case t.SampleRatio != nil:
+		export.SampleRatio = *t.SampleRatio
+	default:
+		export.useSampler(env.keyword("OTEL_TRACES_SAMPLER"), env.keyword("OTEL_TRACES_SAMPLER_ARG"))
+	}
+	return export, nil
+}
+
+// collectorURL follows "Endpoint" and "Insecure" in the OTLP exporter specification: a scheme always decides about TLS.
+func (t Tracing) collectorURL(env otelEnv, grpc bool) (*url.URL, error) {
+	variable := env.exporterVariable("ENDPOINT")
+	endpoint := cmp.Or(t.Endpoint, strings.TrimSpace(env(variable)))
+	if grpc && !strings.Contains(endpoint, "://") {
+		scheme := "https://"
+		if env.keyword(env.exporterVariable("INSECURE")) == "true" {
+			scheme = "http://"
+		}
+		endpoint = scheme + endpoint
+	}
+	u, err := parse.URL(endpoint)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", variable, err)
+	}
+	if t.Endpoint != "" || variable == "OTEL_EXPORTER_OTLP_ENDPOINT" { // a base URL
+		u.Path = strings.TrimRight(u.Path, "/") + "/v1/traces"
+	}
+	return u, nil
+}
+
+// useSampler treats every sampler as parent-based, since anything else would break callers' traces.
+func (e *TraceExport) useSampler(sampler, argument string) {
 	switch strings.TrimPrefix(sampler, "parentbased_") {
 	case "", "always_off":
-		return new(0.0), nil
 	case "always_on":
-		return new(1.0), nil
+		e.SampleRatio = 1
 	case "traceidratio":
-		if ratio, err := strconv.ParseFloat(cmp.Or(argument, "1"), 64); err == nil && isRatio(ratio) {
-			return &ratio, nil
+		ratio, err := strconv.ParseFloat(cmp.Or(argument, "1"), 64)
+		if err != nil || !isRatio(ratio) {
+			e.warnf("ignoring OTEL_TRACES_SAMPLER_ARG %q: must be between 0 and 1", argument)
+			ratio = 1
 		}
-		return nil, Errorf("", "OTEL_TRACES_SAMPLER_ARG %q: must be between 0 and 1", argument)
+		e.SampleRatio = ratio
+	default:
+		e.warnf("ignoring OTEL_TRACES_SAMPLER %q: must be always_on, always_off or traceidratio, with or without parentbased_", sampler)
 	}
-	return nil, Errorf("set --tracing-sample-ratio to override it",
-		"OTEL_TRACES_SAMPLER %q: must be always_on, always_off or traceidratio, with or without parentbased_", sampler)
 }
 
 func isRatio(x float64) bool { return x >= 0 && x <= 1 }
-
-// checkCollectorURL does not quote the URL, which may contain a password.
-func checkCollectorURL(source, text string) error {
-	if _, err := parse.URL(text); err != nil {
-		return Errorf("for example http://localhost:4318; put credentials in OTEL_EXPORTER_OTLP_HEADERS", "%s: %v", source, err)
-	}
-	return nil
-}

@@ -55,7 +55,8 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 			if err != nil {
 				return err
 			}
-			warnings := settings.Warnings(!skipFiles)
+			export, _ := settings.Tracing.Resolve(os.Getenv) // loadSettings has reported its error
+			warnings := append(settings.Warnings(!skipFiles), export.Warnings...)
 			if !skipFiles && !settings.Bootstrap && len(settings.Join) == 0 && isMissingOrEmpty(settings.Dir) {
 				warnings = append(warnings, "the data directory is empty, so the node will not start until you set bootstrap or join")
 			}

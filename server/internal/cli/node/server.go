@@ -143,11 +143,19 @@ func rejectTLSFlags(cmd *cobra.Command, _ []string) error {
 
 // configureTracing gives a node its exporter, if tracing is on.
 func configureTracing(node *serve.Config, settings config.Tracing) error {
-	t, err := settings.Resolve(os.Getenv)
-	if t == nil || err != nil {
+	export, err := settings.Resolve(os.Getenv)
+	for _, warning := range export.Warnings {
+		node.Logger.Warn(warning)
+	}
+	if export.URL == nil {
 		return err
 	}
-	node.Tracing = tracing.Config{SampleRatio: *t.SampleRatio, MaxRate: t.MaxRate, LockNames: t.LockNames}
-	node.OpenTracing = otlp.Config{Endpoint: t.Endpoint, GRPC: t.Protocol == "grpc", Version: node.Version, Logger: node.Logger}.Open
+	exporter, err := otlp.New(otlp.Config{URL: export.URL, GRPC: export.GRPC, Version: node.Version, Logger: node.Logger})
+	if err != nil {
+		node.Logger.Warn("tracing is off", "error", err)
+		return nil
+	}
+	node.Tracing = tracing.Config{SampleRatio: export.SampleRatio, MaxRate: settings.MaxRate, LockNames: settings.LockNames}
+	node.OpenTracing = exporter.Open
 	return nil
 }

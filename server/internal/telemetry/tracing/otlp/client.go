@@ -1,177 +1,110 @@
 package otlp
 
 import (
-	"bytes"
 	"cmp"
-	"compress/gzip"
-	"context"
-	"errors"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
-	"io"
-	"maps"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
+	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-	"github.com/cenkalti/backoff/v5"
-	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
-	"google.golang.org/protobuf/types/known/emptypb"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 const (
-	// The backoff is that of the official exporters.
-	initialBackoff = 5 * time.Second
-	maxBackoff     = 30 * time.Second
-	maxRetryTime   = time.Minute
-
-	maxResponseBytes = 64 << 10
+	envPrefix      = "OTEL_EXPORTER_OTLP_"
+	defaultTimeout = 10 * time.Second
 )
 
-// client implements otlptrace.Client, following https://opentelemetry.io/docs/specs/otlp/. It is safe
-// for concurrent use.
-type client struct {
-	settings
-	httpClient *http.Client
-	// grpcClient is nil for OTLP/HTTP. A response keeps its content as unknown fields.
-	grpcClient *connect.Client[tracepb.TracesData, emptypb.Empty]
+// retry starts after 1 s instead of 5 s, because over gRPC all attempts share one timeout.
+var retry = otlptracehttp.RetryConfig{Enabled: true, InitialInterval: time.Second, MaxInterval: 30 * time.Second, MaxElapsedTime: time.Minute}
+
+// env returns a variable, and prefers its variant for traces.
+func env(suffix string) string {
+	return cmp.Or(strings.TrimSpace(os.Getenv(envPrefix+"TRACES_"+suffix)), strings.TrimSpace(os.Getenv(envPrefix+suffix)))
 }
 
-func newClient(s settings) *client {
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, TLSClientConfig: s.tls, Protocols: new(http.Protocols),
-		DialContext: (&net.Dialer{Timeout: 30 * time.Second}).DialContext, TLSHandshakeTimeout: 10 * time.Second,
-		IdleConnTimeout: 90 * time.Second,
+// client always passes the URL. If the exporters read it themselves, OTEL_EXPORTER_OTLP_INSECURE overrides its scheme.
+func (e *Exporter) client() otlptrace.Client {
+	if e.config.GRPC {
+		return e.grpcClient()
 	}
-	transport.Protocols.SetHTTP1(!s.grpc)
-	transport.Protocols.SetHTTP2(true)
-	if s.grpc && s.url.Scheme == "http" {
-		transport.Protocols.SetUnencryptedHTTP2(true)
-		transport.Proxy = nil // an HTTP proxy cannot forward it
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.TLSClientConfig = e.tls.Clone()
+	// The exporter does not apply its timeout to a client that it is given. It does report an invalid one.
+	timeout := defaultTimeout
+	if ms, err := strconv.ParseUint(env("TIMEOUT"), 10, 31); err == nil {
+		timeout = time.Duration(ms) * time.Millisecond
 	}
-	c := &client{settings: s, httpClient: &http.Client{Transport: transport}}
-	if s.grpc {
-		options := []connect.ClientOption{connect.WithGRPC(), connect.WithReadMaxBytes(maxResponseBytes)}
-		if s.gzip {
-			options = append(options, connect.WithSendGzip())
+	return otlptracehttp.NewClient(
+		otlptracehttp.WithEndpointURL(e.config.URL.String()), otlptracehttp.WithRetry(retry),
+		otlptracehttp.WithHTTPClient(&http.Client{
+			Transport: temporaryErrors{transport}, Timeout: timeout,
+			// A redirect would take the headers to another host, or to plain HTTP.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		}))
+}
+
+func (e *Exporter) grpcClient() otlptrace.Client {
+	u := *e.config.URL
+	options := []otlptracegrpc.Option{otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig(retry))}
+	if e.tls != nil { // as in the exporter, certificates turn TLS on for http:// too
+		options = append(options, otlptracegrpc.WithTLSCredentials(credentials.NewTLS(e.tls)))
+	} else if u.Scheme == "http" {
+		// gRPC would default to port 443, and send the plain text through HTTPS_PROXY.
+		u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))
+		options = append(options, otlptracegrpc.WithDialOption(grpc.WithNoProxy()))
+	}
+	return otlptracegrpc.NewClient(append(options, otlptracegrpc.WithEndpointURL(u.String()))...)
+}
+
+// temporaryErrors makes the HTTP exporter retry after a refused, reset or closed connection, as the OTLP
+// specification requires. The exporter retries only errors that call themselves temporary.
+type temporaryErrors struct{ http.RoundTripper }
+
+func (t temporaryErrors) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(req)
+	if err != nil {
+		return nil, temporaryError{err}
+	}
+	return resp, nil
+}
+
+type temporaryError struct{ error }
+
+func (temporaryError) Temporary() bool { return true }
+
+// loadTLS returns nil if no variable names a certificate. The exporters ignore a file that they cannot use, and
+// then trust every public CA, or connect without TLS.
+func loadTLS() (*tls.Config, error) {
+	rootsFile, certFile := env("CERTIFICATE"), env("CLIENT_CERTIFICATE")
+	if rootsFile == "" && certFile == "" {
+		return nil, nil
+	}
+	// The errors omit the values, because a PEM key is sometimes pasted in place of its path.
+	config := &tls.Config{}
+	if rootsFile != "" {
+		config.RootCAs = x509.NewCertPool()
+		if data, err := textfile.Read(rootsFile); err != nil || !config.RootCAs.AppendCertsFromPEM(data) {
+			return nil, fmt.Errorf("%sCERTIFICATE must name a readable file of PEM certificates", envPrefix)
 		}
-		c.grpcClient = connect.NewClient[tracepb.TracesData, emptypb.Empty](c.httpClient, s.url.String(), options...)
 	}
-	return c
-}
-
-func (c *client) Start(context.Context) error { return nil }
-
-func (c *client) Stop(context.Context) error {
-	c.httpClient.CloseIdleConnections()
-	return nil
-}
-
-// UploadTraces retries temporary failures until ctx is done or maxRetryTime has passed.
-func (c *client) UploadTraces(ctx context.Context, spans []*tracepb.ResourceSpans) error {
-	data := &tracepb.TracesData{ResourceSpans: spans}
-	send := func(ctx context.Context) error { return c.sendGRPC(ctx, data) }
-	if c.grpc { // as in the official exporter, the timeout includes the retries
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cmp.Or(c.timeout, maxRetryTime))
-		defer cancel()
-	} else {
-		body, err := c.encode(data)
+	if certFile != "" {
+		certificate, err := textfile.KeyPair(certFile, env("CLIENT_KEY"))
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("%sCLIENT_CERTIFICATE and %[1]sCLIENT_KEY must name readable PEM files of one key pair", envPrefix)
 		}
-		send = func(ctx context.Context) error { return c.sendHTTP(ctx, body) }
+		config.Certificates = []tls.Certificate{certificate}
 	}
-	policy := backoff.NewExponentialBackOff()
-	policy.InitialInterval, policy.MaxInterval = initialBackoff, maxBackoff
-	var last error // says more than the context's error
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		attempt, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, maxRetryTime))
-		defer cancel()
-		last = send(attempt)
-		return struct{}{}, last
-	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(maxRetryTime))
-	return cmp.Or(last, err)
-}
-
-// retryAfter marks err as temporary. Without a delay from the collector, the normal backoff applies.
-func retryAfter(delay time.Duration, err error) error {
-	if delay <= 0 {
-		return err
-	}
-	return fmt.Errorf("%w (%w)", err, &backoff.RetryAfterError{Duration: delay})
-}
-
-func (c *client) sendGRPC(ctx context.Context, data *tracepb.TracesData) error {
-	req := connect.NewRequest(data)
-	maps.Copy(req.Header(), c.header.Clone())
-	resp, err := c.grpcClient.CallUnary(ctx, req)
-	if err == nil {
-		return backoff.Permanent(partialSuccess(resp.Msg.ProtoReflect().GetUnknown()))
-	}
-	delay, throttled := retryInfo(err)
-	switch connect.CodeOf(err) {
-	case connect.CodeCanceled, connect.CodeDeadlineExceeded, connect.CodeAborted, connect.CodeOutOfRange,
-		connect.CodeUnavailable, connect.CodeDataLoss:
-		return retryAfter(delay, err)
-	case connect.CodeResourceExhausted:
-		if throttled {
-			return retryAfter(delay, err)
-		}
-	}
-	return backoff.Permanent(err)
-}
-
-func (c *client) encode(data *tracepb.TracesData) ([]byte, error) {
-	body, err := marshal(data, c.json)
-	if err != nil || !c.gzip {
-		return body, err
-	}
-	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
-	_, err = w.Write(body)
-	err = errors.Join(err, w.Close())
-	return compressed.Bytes(), err
-}
-
-func (c *client) sendHTTP(ctx context.Context, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String(), bytes.NewReader(body))
-	if err != nil {
-		return backoff.Permanent(err)
-	}
-	req.Header = c.header.Clone()
-	req.Header.Set("Content-Type", protobufType)
-	if c.json {
-		req.Header.Set("Content-Type", jsonType)
-	}
-	if c.gzip {
-		req.Header.Set("Content-Encoding", "gzip")
-	}
-	resp, err := c.httpClient.Do(req)
-	if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
-		return err
-	}
-	if err != nil {
-		return backoff.Permanent(err)
-	}
-	defer resp.Body.Close()
-	reply, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes)) // the status alone decides about a retry
-	if resp.StatusCode/100 == 2 {
-		return backoff.Permanent(httpPartialSuccess(resp.Header.Get("Content-Type"), reply))
-	}
-	err = fmt.Errorf("send to %s: %s: %.200q", c.url, resp.Status, reply)
-	switch resp.StatusCode {
-	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return retryAfter(parseRetryAfter(resp.Header.Get("Retry-After")), err)
-	}
-	return backoff.Permanent(err)
-}
-
-func parseRetryAfter(value string) time.Duration {
-	if date, err := http.ParseTime(value); err == nil {
-		return time.Until(date)
-	}
-	seconds, _ := strconv.ParseUint(value, 10, 32) // 0 if it is missing or invalid
-	return time.Duration(seconds) * time.Second
+	return config, nil
 }
