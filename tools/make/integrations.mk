@@ -26,9 +26,14 @@ integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/rea
 REDIS_CLIENTS := $(INTEGRATION_TESTS)/redis_clients
 REDIS_CACHE   := .cache/redis-clients
 
+# After `build`, only three packages are compiled again.
+.PHONY: testcommands-build
+testcommands-build: build
+	go -C server build -tags testcommands -ldflags "-s -w" -o $(ROOT)/bin/holdfast-testcommands ./cmd/holdfast
+
 # Test the Redis proxy with real lock libraries. Requires `redis-server` on PATH, as the control.
 .PHONY: redis-proxy-e2e
-redis-proxy-e2e: build python-setup $(FRAMEWORKS)/ready $(REDIS_CACHE)/ready
+redis-proxy-e2e: testcommands-build python-setup $(FRAMEWORKS)/ready $(REDIS_CACHE)/ready
 	$(INTEGRATION_PYTEST) $(INTEGRATION_TESTS)/test_redis_proxy.py $(INTEGRATION_TESTS)/test_redis_failover.py
 
 # The tests of bsm/redislock have a fixed address, which an additional file replaces.

@@ -18,14 +18,15 @@ from conftest import BINARY, ROOT, TIMEOUT, Process, eventually, free_port
 CLIENTS = Path(__file__).parent / "redis_clients"
 CACHE = ROOT / ".cache/redis-clients"
 KNOWN_FAILURES = set(re.findall(r"^\w+$", (CLIENTS / "known-failures.txt").read_text(), re.M))
+SUITE_BINARY = str(ROOT / "bin/holdfast-testcommands")
 SUITE_FLAGS = ("--default-ttl=1h", "--allow-test-commands")
 
 
 @contextmanager
-def proxy(endpoints, *flags, port=0, env=None):
+def proxy(endpoints, *flags, port=0, env=None, binary=BINARY):
     """Run a proxy, and yield its process and its port."""
     command = [
-        BINARY,
+        binary,
         "redis-proxy",
         f"--endpoints={endpoints}",
         f"--listen=127.0.0.1:{port}",
@@ -91,7 +92,7 @@ def check_results(results, total):
 
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_suite_of_redis_py(url, tmp_path, protocol):
-    with proxy(url, *SUITE_FLAGS) as (_, port):
+    with proxy(url, *SUITE_FLAGS, binary=SUITE_BINARY) as (_, port):
         address, report = f"redis://127.0.0.1:{port}", tmp_path / "report.xml"
         command = [
             sys.executable,
@@ -112,7 +113,7 @@ def test_suite_of_redis_py(url, tmp_path, protocol):
 
 
 def test_suite_of_redislock(url):
-    with proxy(url, *SUITE_FLAGS) as (_, port):
+    with proxy(url, *SUITE_FLAGS, binary=SUITE_BINARY) as (_, port):
         run = subprocess.run(
             [CACHE / "redislock.test", "-test.v", "-test.run=^Test"],
             env={**os.environ, "REDIS_ADDRESS": f"127.0.0.1:{port}"},

@@ -38,3 +38,9 @@ func TestListenAcceptsIPv6WithOrWithoutBrackets(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseBuildLacksTestCommands(t *testing.T) {
+	if flag := newRedisProxyCommand(nil).Flags().Lookup("allow-test-commands"); flag != nil {
+		t.Errorf("got the flag --%s without the build tag testcommands", flag.Name)
+	}
+}

@@ -30,6 +30,9 @@ const (
 	proxyAdminTimeout   = 10 * time.Second
 )
 
+// hasTestCommands is set by the build tag testcommands, so that no release can be told to break mutual exclusion.
+var hasTestCommands bool
+
 type redisProxyFlags struct {
 	listen, adminListen string
 	tls                 certstore.Config
@@ -77,8 +80,10 @@ SIGTERM or SIGINT stops the proxy once it has answered the commands in progress.
 		"longest TTL to which a lock can be extended, or twice its first TTL if that is longer")
 	flags.IntVar(&f.proxy.MaxConnections, "max-connections", 0,
 		"number of connections above which the oldest of the principal with the most is closed (default: 5 per MiB of memory, at most 10000)")
-	flags.BoolVar(&f.proxy.AllowTestCommands, "allow-test-commands", false,
-		"allow FLUSHDB, FLUSHALL and overwriting a lock, which break mutual exclusion; only for test suites")
+	if hasTestCommands {
+		flags.BoolVar(&f.proxy.AllowTestCommands, "allow-test-commands", false,
+			"allow FLUSHDB, FLUSHALL and overwriting a lock, which break mutual exclusion; only for test suites")
+	}
 	return cmd
 }
 

@@ -1,0 +1,5 @@
+//go:build testcommands
+
+package node
+
+func init() { hasTestCommands = true }
