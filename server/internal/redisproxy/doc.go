@@ -1,18 +1,19 @@
 // Package redisproxy serves the Redis commands that lock libraries use, on top of the public API of a cluster
-// (docs/guides/redis-proxy.md). It keeps no lock state, so any proxy can serve any command.
+// (docs/guides/redis-proxy.md). It keeps no lock state but hints, so any proxy can serve any command.
 //
 // A key is a lock name, its value is in the metadata of an exclusive grant, and its TTL is the grant's lease.
 // A command or script runs against a view of the cluster, and its writes are buffered. Their net effect must be
 // one Acquire, Renew or Release. For example, the usual release script runs like this:
 //
-//  1. Its GET finds that the view lacks the key. The run is abandoned, and GetLock fills the view.
-//  2. The second run compares the value and deletes the key. The net effect is the release of the grant that
-//     GetLock returned.
+//  1. Its GET finds that the view lacks the key. The run is abandoned, and the view gets the grant that this proxy
+//     remembers for the key.
+//  2. The second run compares the value and deletes the key. The net effect is the release of that grant.
 //  3. Grant IDs are never reused and metadata never changes, so Release is a compare-and-set. If the grant has
 //     ended in the meantime, the view is discarded and the script starts again.
 //
-// A test for existence assumes that the key is free, because a successful Acquire proves that it was. An
-// uncontended lock therefore needs no read.
+// A key without a remembered grant is guessed to be free, because a successful Acquire proves that it was. An
+// uncontended lock and its release therefore need no read. A run whose RPC would not confirm its guess, such as one
+// that only reads, is repeated after GetLock has filled the view.
 //
 //	server.go         accepts and evicts connections
 //	conn.go           the commands of a connection: authentication, scripts and the handshake

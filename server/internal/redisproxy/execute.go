@@ -42,9 +42,8 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 	if err := c.verifyCluster(ctx, c.backend); err != nil {
 		return nil, err
 	}
-	// An overloaded cluster refuses reads but not renewals. The first key is therefore assumed to have the grant that
-	// the proxy remembers, which is good enough for an extension: the value cannot change, and Renew confirms the grant.
-	known, recalled, shortenings := view{}, false, 0
+	known, shortenings := view{}, 0
+	guessed := "" // the name whose entry is only a guess
 	for i := range maxRuns {
 		t := &transaction{view: known, allowOverwrite: c.config.AllowTestCommands}
 		reply, err := run(t)
@@ -54,17 +53,23 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 		} else if _, isReply := errors.AsType[wire.Error](err); isReply {
 			err = cmp.Or(t.unverified(), err)
 		}
-		if recalled && (err != nil || e.kind != renews || t.usedTTL) {
-			err = errOutdated
-		}
-		recalled = false
-		if err == nil {
+		// Only the RPC of an effect confirms a guess, and it does not confirm a TTL.
+		unconfirmed := guessed != "" && (err != nil || e.kind == noEffect || t.usedTTL)
+		if err == nil && !unconfirmed {
 			err = c.apply(ctx, e)
+			if unconfirmed = guessed != "" && e.kind == acquires && isRefusal(err); unconfirmed {
+				c.backend.tenant.grants.ContainsOrAdd(guessed, nil)
+			}
 		}
+		if unconfirmed {
+			clear(known)
+			err = &missingError{guessed}
+		}
+		guessed = ""
 		switch missing, isMissing := errors.AsType[*missingError](err); {
 		case isMissing:
-			if g, ok := c.backend.tenant.grants.Get(missing.name); ok && i == 0 {
-				known[missing.name], recalled = entry{taken: true, grant: g}, true
+			if i == 0 && c.guess(known, missing.name) {
+				guessed = missing.name
 			} else if err := c.read(ctx, known, missing.name); err != nil {
 				return nil, err
 			}
@@ -85,6 +90,23 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 		}
 	}
 	return nil, wire.Errorf("the command had no effect, because its keys kept changing; try again")
+}
+
+// guess adds a name to the view without a read: with the grant that the proxy remembers, or else as free. That saves
+// a round trip, and an overloaded cluster refuses reads but not renewals or releases.
+func (c *conn) guess(known view, name string) bool {
+	g, remembered := c.backend.tenant.grants.Get(name)
+	switch {
+	case !remembered:
+		known[name] = entry{}
+	case g == nil: // a client is polling, and a read costs less than a refused acquire
+		return false
+	default:
+		for _, other := range g.names {
+			known[other] = entry{taken: true, grant: g}
+		}
+	}
+	return true
 }
 
 // read adds a name to the view, and with it the other names of its grant.
@@ -172,11 +194,14 @@ func (c *conn) acquire(ctx context.Context, e effect) error {
 	return nil
 }
 
-// remember notes what cannot change about a grant of the connection's principal. It skips those with several
-// names, which could be large.
+// remember notes what cannot change about a grant of the connection's principal.
 func (c *conn) remember(g *grant) {
-	if len(g.names) == 1 {
-		c.backend.tenant.grants.Add(g.names[0], &grant{id: g.id, token: g.token, session: g.session, names: g.names, value: g.value})
+	if len(g.names) > 1 && len(strings.Join(g.names, "")) > maxRememberedBytes {
+		return
+	}
+	immutable := &grant{id: g.id, token: g.token, session: g.session, names: g.names, value: g.value}
+	for _, name := range g.names {
+		c.backend.tenant.grants.Add(name, immutable)
 	}
 }
 
@@ -292,6 +317,13 @@ func callLockService[Req any, Resp interface{ GetCluster() *v1.ClusterRef }](ctx
 		b.inCluster.Store(false)
 	}
 	return resp, err
+}
+
+// isRefusal reports whether an acquire has failed and is known to hold nothing.
+func isRefusal(err error) bool {
+	_, isReply := errors.AsType[wire.Error](err)
+	detail := apierror.Detail(err)
+	return isReply || errors.Is(err, errHeld) || detail != nil && detail.GetReason() != v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN
 }
 
 func hasEnded(err error) bool {

@@ -5,10 +5,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"connectrpc.com/connect"
+	lru "github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -50,19 +53,105 @@ func TestExtensionNeedsOnlyARenewal(t *testing.T) {
 	c.run(`TTL k -> :4##`)
 }
 
+// expectRPCs checks lines of the form "command -> reply | RPCs".
+func (c *client) expectRPCs(transcript string) {
+	c.Helper()
+	var mu sync.Mutex
+	var methods []string
+	c.onRPC(func(method string, send func() (*http.Response, error)) (*http.Response, error) {
+		if method != "WhoAmI" { // the periodic check of the credential
+			mu.Lock()
+			methods = append(methods, method)
+			mu.Unlock()
+		}
+		return send()
+	})
+	defer c.intercept.Store(nil)
+	for line := range strings.Lines(strings.TrimSpace(transcript)) {
+		exchange, want, _ := strings.Cut(strings.TrimSpace(line), " | ")
+		c.run(exchange)
+		mu.Lock()
+		if got := strings.Join(methods, " "); got != want {
+			c.Errorf("%s: got the RPCs %q, want %q", exchange, got, want)
+		}
+		methods = nil
+		mu.Unlock()
+	}
+}
+
+func (f *fixture) rememberedGrants() *lru.Cache[string, *grant] {
+	f.proxy.mu.Lock()
+	defer f.proxy.mu.Unlock()
+	return f.proxy.tenants[""].grants
+}
+
+func TestAcquireAndReleaseNeedOneRequestEach(t *testing.T) {
+	c := start(t).dial()
+	c.run(`GET connected -> nil`)
+	c.expectRPCs(`
+		SET k a NX EX 100 -> +OK | Acquire
+		SET k b NX EX 100 -> nil | Acquire
+		EVAL @release 1 k b -> :0 | GetLock
+		EVAL @release 1 k a -> :1 | Release
+		EVAL @release 1 k a -> :0 | GetLock
+		EVAL @acquire 2 k l a 100000 -> :2 | Acquire
+		EVAL @release 2 l k a -> :2 | Release
+		EVAL @obtain 1 k a 100000 -> :1 | Acquire
+		EVAL @obtain 1 k a 200000 -> :1 | Renew
+		DELEX k IFEQ a -> :1 | Release`)
+}
+
+// Each command starts with the memory of an ended grant, as if another proxy had served the new holder.
 func TestRememberedGrantIsConfirmed(t *testing.T) {
 	f := start(t)
 	c := f.dial()
 	c.run(`SET k a NX EX 100 -> +OK`)
-	f.proxy.mu.Lock()
-	grants := f.proxy.tenants[""].grants
-	f.proxy.mu.Unlock()
-	ended, _ := grants.Get("k")
+	ended, _ := f.rememberedGrants().Get("k")
 	c.run("DEL k -> :1\n SET k b NX EX 100 -> +OK")
-	for _, line := range []string{"GET k -> $b", "EVAL @extend 1 k a 200000 -> :0", "EVAL @extend 1 k b 200000 -> :1", "EVAL @release 1 k b -> :1"} {
-		grants.Add("k", ended) // as if another proxy had served the new holder
-		c.run(line)
+	for _, line := range []string{
+		"EVAL @release 1 k a -> :0 | Release GetLock",
+		"DELEX k IFEQ a -> :0 | Release GetLock",
+		"EVAL @extend 1 k a 200000 -> :0 | Renew GetLock",
+		"HOLDFAST.TOKEN k a -> nil | GetLock",
+		"GET k -> $b | GetLock",
+		"EVAL @extend 1 k b 200000 -> :1 | GetLock Renew",
+		"EVAL @release 1 k b -> :1 | GetLock Release",
+		"EVAL @release 1 k a -> :0 | Release GetLock",
+	} {
+		f.rememberedGrants().Add("k", ended)
+		c.expectRPCs(line)
 	}
+}
+
+func TestReleaseReportsALostLock(t *testing.T) {
+	f := start(t)
+	c := f.dial()
+	c.run("SET expired a NX PX 100 -> +OK\n SET revoked a NX EX 100 -> +OK")
+	lock, err := f.sdk.GetLock(t.Context(), "revoked")
+	f.check(err)
+	_, err = holdfastv1connect.NewAdminServiceClient(http.DefaultClient, f.node.URL()).RevokeGrant(t.Context(),
+		&v1.RevokeGrantRequest{SessionId: lock.Holders[0].SessionID, GrantId: lock.Holders[0].Grant.ID, Reason: "test"})
+	f.check(err)
+	h, err := f.sdk.Lock("expired").Acquire(t.Context())
+	f.check(err)
+	c.expectRPCs(`
+		EVAL @release 1 expired a -> :0 | Release GetLock
+		EVAL @release 1 revoked a -> :0 | Release GetLock`)
+	f.check(h.Release(t.Context()))
+}
+
+// The proxy has forgotten the holder, as if another proxy had served it.
+func TestKeyThatIsGuessedFreeIsConfirmed(t *testing.T) {
+	f := start(t)
+	c := f.dial()
+	c.run(`SET k a NX EX 100 -> +OK`)
+	f.rememberedGrants().Purge()
+	c.expectRPCs(`
+		EVAL @obtain 1 k b 100000 -> :0 | Acquire GetLock
+		EVAL @obtain 1 k b 100000 -> :0 | GetLock`)
+	f.rememberedGrants().Purge()
+	f.check(f.sdk.Admin().Freeze(t.Context(), "k", "refuses an acquire, but not an extension"))
+	c.expectRPCs(`EVAL @obtain 1 k a 200000 -> :1 | Acquire GetLock Renew`)
 }
 
 // rejectCredentials makes the cluster refuse every RPC as unauthenticated.

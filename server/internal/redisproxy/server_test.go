@@ -30,6 +30,9 @@ import (
 const (
 	acquireScript = `for _, k in ipairs(KEYS) do if redis.call("exists", k) == 1 then return 0 end; end
 		for _, k in ipairs(KEYS) do redis.call("set", k, ARGV[1], "PX", ARGV[2]) end return #KEYS`
+	// obtainScript reads before it acquires, and extends a lock that has the same value.
+	obtainScript = `local holder = redis.call("get", KEYS[1])
+		if holder and holder ~= ARGV[1] then return 0 end redis.call("set", KEYS[1], ARGV[1], "PX", ARGV[2]) return 1`
 	extendScript  = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("pexpire", KEYS[1], ARGV[2]) end return 0`
 	releaseScript = `local n = 0 for _, k in ipairs(KEYS) do
 		if redis.call("get", k) == ARGV[1] then n = n + redis.pcall("del", k) end; end return n`
@@ -111,11 +114,11 @@ func (f *fixture) dial() *client {
 	return &client{f, socket, bufio.NewReader(socket)}
 }
 
-// do sends the words of a command, of which @acquire, @extend and @release stand for the scripts. It returns the
+// do sends the words of a command, of which those with @ stand for the scripts. It returns the
 // reply on one line, with the prefix of each value but no lengths of strings.
 func (c *client) do(command string, more ...any) string {
 	c.Helper()
-	scripts := map[string]string{"@acquire": acquireScript, "@extend": extendScript, "@release": releaseScript}
+	scripts := map[string]string{"@acquire": acquireScript, "@obtain": obtainScript, "@extend": extendScript, "@release": releaseScript}
 	var args []any
 	for word := range strings.FieldsSeq(command) {
 		if source, ok := scripts[word]; ok {
@@ -395,6 +398,7 @@ func TestLostResponses(t *testing.T) {
 		{"Renew", 1, "EVAL @extend 1 k v 100000 -> :1"},
 		{"Release", 1, "EVAL @release 1 k v -> :1"},
 		{"Acquire", always, "SET k v NX EX 100 -> -ERR ...(OUTCOME_UNKNOWN)"},
+		{"Acquire", always, "EVAL @obtain 1 other v 100000 -> -ERR ...(OUTCOME_UNKNOWN)"},
 		{"GetLock", always, "EVAL @release 1 k v -> -ERR ..."},
 		{"Release", always, "EVAL @release 1 k v -> -ERR ...(OUTCOME_UNKNOWN)"},
 	} {
@@ -403,7 +407,7 @@ func TestLostResponses(t *testing.T) {
 	}
 	metrics := httptest.NewRecorder()
 	f.proxy.AdminHandler().ServeHTTP(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	for _, want := range []string{`commands_total{command="set",result="ok"} 1`, `commands_total{command="eval",result="unavailable"} 2`, "proxy_connections 1"} {
+	for _, want := range []string{`commands_total{command="set",result="ok"} 1`, `commands_total{command="eval",result="unavailable"} 3`, "proxy_connections 1"} {
 		if !strings.Contains(metrics.Body.String(), want) {
 			t.Errorf("the metrics lack %s", want)
 		}

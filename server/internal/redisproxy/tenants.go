@@ -26,8 +26,10 @@ const (
 	maxScripts = 128 // for each principal
 	// maxCalls are in progress for each principal. More would only queue in the cluster, ahead of other principals.
 	maxCalls = 128
-	// maxGrants are remembered for each principal.
-	maxGrants = 1024
+	// maxGrants are remembered for each principal. A grant counts once for each of its names, which must not
+	// be longer than maxRememberedBytes together.
+	maxGrants          = 1024
+	maxRememberedBytes = 1024
 	// maxIdleBackends are kept for clients that connect for every request, as PHP programs do.
 	maxIdleBackends = 64
 	// maxNewCredentials are verified at a time, but each counts for at most maxVerificationTurn, because a node
@@ -53,6 +55,7 @@ type tenant struct {
 	calls        chan struct{} // see maxCalls
 	renewals     chan struct{} // like calls, so that an extension does not wait behind acquires
 	// grants has the locks that the principal has taken or extended here, by name. They may have ended.
+	// nil marks a name that was wrongly guessed to be free.
 	grants *lru.Cache[string, *grant]
 	turn   sync.Mutex // see yield
 
