@@ -41,7 +41,7 @@ func TestFilterExplainsMalformedRequests(t *testing.T) {
 		{"XML", "POST", acquirePath, "text/xml", `<a/>`, 415, `\"text/xml\" is not supported`},
 		{"an unknown codec", "POST", acquirePath, "application/connect+xml", `<a/>`, 200, `"error":{"code":"invalid_argument"`},
 		{"another charset", "POST", acquirePath, "application/json; charset=latin1", `{}`, 415, ``},
-		{"upper case charset", "POST", acquirePath, "application/json; charset=UTF-8", `{`, 400, `invalid JSON at line 1`},
+		{"upper case charset", "POST", acquirePath, "application/json; charset=UTF-8", `{x`, 400, `invalid JSON at line 1`},
 		{"GET", "GET", acquirePath, "", "", 405, `hint: use POST`},
 		{"PUT", "PUT", acquirePath, json, `{}`, 405, `hint: use POST`},
 		{"no such method", "POST", "/holdfast.v1.LockService/Lock", json, `{}`, 404, `unknown method`},

@@ -45,9 +45,10 @@ func compact(data []byte) int {
 
 // Unmarshal decodes data into m. Unknown fields are an error.
 func Unmarshal(data []byte, m proto.Message) *v1.Error {
-	if (protojson.UnmarshalOptions{RecursionLimit: maxDepth}).Unmarshal(data, m) == nil {
+	err := protojson.UnmarshalOptions{RecursionLimit: maxDepth}.Unmarshal(data, m)
+	if err == nil {
 		return nil
 	}
 	proto.Reset(m) // Free the partial message, which may be large, before the second pass.
-	return diagnose(data, m.ProtoReflect().Descriptor())
+	return diagnose(data, m.ProtoReflect().Descriptor(), err)
 }
