@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 // jobFiles are the scripts in each job's directory. Loops end when the directory is removed.
@@ -98,10 +99,8 @@ func (j *job) read(file string) string {
 
 func (j *job) waitUntil(what string, done func() bool) {
 	j.Helper()
-	for deadline := time.Now().Add(testTimeout); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			j.Fatalf("timed out waiting for %s; output:\n%s", what, j.read("output"))
-		}
+	if !(poll.Poller{Interval: 10 * time.Millisecond, Timeout: testTimeout}).Wait(done) {
+		j.Fatalf("timed out waiting for %s; output:\n%s", what, j.read("output"))
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 func TestMain(m *testing.M) {
@@ -234,10 +235,7 @@ func scriptFreePort(ts *testscript.TestScript, _ bool, args []string) {
 
 // waitUntil polls done until it returns true or testTimeout elapses.
 func waitUntil(ts *testscript.TestScript, what string, done func() bool) {
-	for deadline := time.Now().Add(testTimeout); !done(); {
-		if time.Now().After(deadline) {
-			ts.Fatalf("timed out after %v waiting for %s", testTimeout, what)
-		}
-		time.Sleep(20 * time.Millisecond)
+	if !(poll.Poller{Interval: 20 * time.Millisecond, Timeout: testTimeout}).Wait(done) {
+		ts.Fatalf("timed out after %v waiting for %s", testTimeout, what)
 	}
 }

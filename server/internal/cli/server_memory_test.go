@@ -19,6 +19,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 // HF-10.6: admission control estimates the memory used by each connection and stream. This test
@@ -75,15 +76,11 @@ func startSmallNode(t *testing.T) *smallNode {
 	t.Cleanup(func() { _ = node.Wait() }) // killed when t.Context ends
 	n := &smallNode{t: t, client: fmt.Sprint("http://127.0.0.1:", port), admin: fmt.Sprint("http://127.0.0.1:", port+2)}
 	sessions := holdfastv1connect.NewSessionServiceClient(n.newConnection(), n.client)
-	for start := time.Now(); ; time.Sleep(10 * time.Millisecond) { // retry until the node is ready
+	poll.Poller{Interval: 10 * time.Millisecond, Timeout: testTimeout}.Succeeds(t, func() error {
 		_, err := sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{})
-		if err == nil {
-			return n
-		}
-		if time.Since(start) > testTimeout {
-			t.Fatal(err)
-		}
-	}
+		return err
+	})
+	return n
 }
 
 // newConnection returns a client with its own HTTP/2 connection, kept open until the test ends.

@@ -57,7 +57,9 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 		unconfirmed := guessed != "" && (err != nil || e.kind == noEffect || t.usedTTL)
 		if err == nil && !unconfirmed {
 			err = c.apply(ctx, e)
-			if unconfirmed = guessed != "" && e.kind == acquires && isRefusal(err); unconfirmed {
+			// A script may extend the lock that it has failed to acquire.
+			unconfirmed = guessed != "" && e.kind == acquires && isRefusal(err)
+			if unconfirmed {
 				c.backend.tenant.grants.ContainsOrAdd(guessed, nil)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -40,15 +41,7 @@ func startNode(t *testing.T, config Config) *Server {
 	return node
 }
 
-// waitFor polls cond, and fails the test after 20s.
-func waitFor(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after 20s waiting for: %s", what)
-		}
-	}
-}
+var waitFor = poll.Poller{Interval: time.Millisecond, Timeout: 20 * time.Second}.Until
 
 // If the leader fails before it commits a node's addition, the next leader does not know the node.
 // The node must ask to be added again, not just promoted.

@@ -1,7 +1,6 @@
 package serve_test
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"net/http"
@@ -16,6 +15,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 )
 
@@ -198,16 +198,4 @@ func TestEveryNodeServesBlockingAcquires(t *testing.T) {
 	waits.Wait()
 }
 
-// waitFor polls cond, and fails the test after 20s.
-func waitFor(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	for !cond() {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("timed out after 20s waiting for: %s", what)
-		}
-	}
-}
+var waitFor = poll.Poller{Interval: 5 * time.Millisecond, Timeout: 20 * time.Second}.Until

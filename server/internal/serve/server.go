@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftlog"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/term"
@@ -269,7 +270,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.referee.Load().Attach(s.members)
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
-	s.proposer.Start(raftLog{node})
+	s.proposer.Start(raftlog.New(node))
 	s.services = rpc.New(rpc.Config{
 		NodeID:   node.ID(),
 		Node:     node,

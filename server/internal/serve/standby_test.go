@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -21,10 +22,8 @@ func TestFailedPromotionLeavesStandby(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(s.Kill)
-		for deadline := time.Now().Add(time.Minute); !s.Ready(); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("node is not ready: %s", s.notReadyReason())
-			}
+		if !(poll.Poller{Interval: 10 * time.Millisecond, Timeout: time.Minute}).Wait(s.Ready) {
+			t.Fatalf("node is not ready: %s", s.notReadyReason())
 		}
 		return s
 	}

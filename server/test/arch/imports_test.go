@@ -44,6 +44,7 @@ var layers = []string{
 	"internal/wallclock",
 	"internal/fsutil",
 	"internal/failpoint",
+	"internal/poll",
 }
 
 // within reports whether pkg is parent or one of its subpackages.

@@ -15,6 +15,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
@@ -125,12 +126,7 @@ func (r *round) pickNode(wantLeader bool) int {
 
 // waitFor polls ok every 50ms and reports whether it became true within d.
 func waitFor(d time.Duration, ok func() bool) bool {
-	for deadline := time.Now().Add(d); !ok(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			return false
-		}
-	}
-	return true
+	return poll.Poller{Interval: 50 * time.Millisecond, Timeout: d}.Wait(ok)
 }
 
 // healthy reports whether every node knows a leader, is a voter registered at its current address,

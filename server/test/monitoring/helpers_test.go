@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -80,13 +81,4 @@ func run(t *testing.T, cmd *exec.Cmd) string {
 	return string(out)
 }
 
-// eventually waits until try succeeds, and otherwise fails with its last error.
-func eventually(t *testing.T, try func() error) {
-	t.Helper()
-	for start := time.Now(); ; time.Sleep(250 * time.Millisecond) {
-		if err := try(); err == nil || time.Since(start) > timeout {
-			check(t, err)
-			return
-		}
-	}
-}
+var eventually = poll.Poller{Interval: 250 * time.Millisecond, Timeout: timeout}.Succeeds

@@ -17,9 +17,9 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftlog"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
@@ -129,7 +129,7 @@ func (h *host) start(bootstrap bool) error {
 		return err
 	}
 	p.load, p.limits = overload.New(p.prop.Backlog), ratelimit.New(p.policy, p.node.View)
-	p.prop.Start(raftLog{p.node})
+	p.prop.Start(raftlog.New(p.node))
 	h.proc = p
 	go h.watch(p)
 	return nil
@@ -280,30 +280,6 @@ func (p *process) submit(command lockcmd.Command, timeout time.Duration) (propos
 		b.Session = sessionOf(command)
 	}
 	return p.prop.Submit(ctx, b)
-}
-
-// raftLog adapts a node to the proposer's log interface, like the adapter in package serve.
-type raftLog struct{ node *raftnode.Node }
-
-func (l raftLog) Propose(e proposer.Entry) proposer.Future {
-	return future{l.node.Propose(logcodec.Entry(e))}
-}
-
-func (l raftLog) View(f func(proposer.Table)) { l.node.View(func(t *locktable.Table) { f(t) }) }
-
-func (l raftLog) Leader() (id, addr string) { return l.node.Leader() }
-
-type future struct{ inner *raftnode.Future }
-
-func (f future) Err() error {
-	err := f.inner.Err()
-	switch {
-	case errors.Is(err, raftnode.ErrNotLeader):
-		return proposer.ErrLogNotLeader
-	case errors.Is(err, raftnode.ErrNotDone):
-		return proposer.ErrLogNotDone
-	}
-	return err
 }
 
 // readAfter waits until the given index is applied and returns the index that a read then observes.

@@ -15,6 +15,7 @@ import (
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -44,15 +45,7 @@ func newClient(tb testing.TB, cluster *devcluster.Cluster) *holdfast.Client {
 	return client
 }
 
-// eventually polls until done returns true.
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
+var eventually = poll.Poller{Interval: 20 * time.Millisecond, Timeout: time.Minute}.Until
 
 // statsAt reads one node's statistics, without the fields that differ between nodes.
 func statsAt(t *testing.T, node *devcluster.Node, stale bool) (resp *v1.GetStatsResponse) {

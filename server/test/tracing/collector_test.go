@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 const collectorConfig = `
@@ -169,16 +170,7 @@ func (c *collector) expect(t *testing.T, traceID string, want []string) {
 	})
 }
 
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for err := check(); err != nil; err = check() {
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
+var eventually = poll.Poller{Interval: 50 * time.Millisecond, Timeout: time.Minute}.Succeeds
 
 func must(t *testing.T, err error) {
 	t.Helper()

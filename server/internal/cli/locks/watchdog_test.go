@@ -16,6 +16,7 @@ import (
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/supervise"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 // The watchdog reaps every child of the test process, so these tests must not run in parallel.
@@ -108,15 +109,10 @@ func startScript(t *testing.T, l *fakeLock, grace time.Duration, script string) 
 
 func (f *watchdogFixture) waitForFile(t *testing.T, file string) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); ; {
-		if _, err := os.Stat(filepath.Join(f.dir, file)); err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", file)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	poll.Poller{Interval: 5 * time.Millisecond, Timeout: testTimeout}.Succeeds(t, func() error {
+		_, err := os.Stat(filepath.Join(f.dir, file))
+		return err
+	})
 }
 
 func TestWatchdogReturnsCommandStatus(t *testing.T) {

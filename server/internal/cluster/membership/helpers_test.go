@@ -10,6 +10,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -96,12 +97,4 @@ func (p peerService) Admin(ctx context.Context, req *peerv1.AdminRequest) (*peer
 	return &peerv1.AdminResponse{}, change(ctx, member.GetNodeId(), member.GetPeerAddress())
 }
 
-// waitFor polls cond, and fails the test after 20s.
-func waitFor(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after 20s waiting for: %s", what)
-		}
-	}
-}
+var waitFor = poll.Poller{Interval: time.Millisecond, Timeout: 20 * time.Second}.Until

@@ -20,6 +20,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 // TestMain lets the test binary double as a fake server, or as a parent process to be killed.
@@ -298,12 +299,7 @@ func TestNodesDoNotOutliveTheirParent(t *testing.T) {
 	}
 	_ = parent.Process.Kill()
 	_ = parent.Wait()
-	for deadline := time.Now().Add(10 * time.Second); !hasExited(pid); {
-		if time.Now().After(deadline) {
-			t.Fatalf("node %d outlived its parent", pid)
-		}
-		time.Sleep(5 * time.Millisecond) // poll, because the node is not our child
-	}
+	poll.Poller{Interval: 5 * time.Millisecond, Timeout: 10 * time.Second}.Until(t, "the exit of the orphaned node", func() bool { return hasExited(pid) })
 }
 
 // hasExited reports whether a process is gone or a zombie.

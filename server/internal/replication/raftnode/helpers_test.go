@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
@@ -226,16 +227,7 @@ func (m *testNode) waitFatal() error {
 	}
 }
 
-func eventually(t testing.TB, condition string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(testTimeout)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("condition %q not met within %v", condition, testTimeout)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
+var eventually = poll.Poller{Interval: 2 * time.Millisecond, Timeout: testTimeout}.Until
 
 func (m *testNode) waitLeading() {
 	m.t.Helper()

@@ -82,9 +82,11 @@ func (w *walker) next() (token json.Token, rejected bool) {
 }
 
 func (w *walker) object(message protoreflect.MessageDescriptor, path string) *v1.Error {
-	if token, rejected := w.next(); rejected {
+	token, rejected := w.next()
+	if rejected {
 		return apierror.Invalid(cmp.Or(path, "body"), "expected an object", "")
-	} else if token == nil { // null leaves a field unset
+	}
+	if token == nil { // null leaves a field unset
 		return nil
 	}
 	for w.decoder.More() {
@@ -111,9 +113,11 @@ func (w *walker) object(message protoreflect.MessageDescriptor, path string) *v1
 }
 
 func (w *walker) list(field protoreflect.FieldDescriptor, path string) *v1.Error {
-	if token, rejected := w.next(); rejected {
+	token, rejected := w.next()
+	if rejected {
 		return apierror.Invalid(path, "expected an array", "")
-	} else if token == nil {
+	}
+	if token == nil {
 		return nil
 	}
 	for i := 0; w.decoder.More(); i++ {
@@ -132,7 +136,8 @@ func (w *walker) value(field protoreflect.FieldDescriptor, path string) *v1.Erro
 	if message != nil && message.FullName() != "google.protobuf.Duration" && !isTimestamp {
 		return w.object(message, path)
 	}
-	switch token, rejected := w.next(); {
+	token, rejected := w.next()
+	switch {
 	case !rejected:
 		return nil
 	case isTimestamp:

@@ -25,6 +25,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -41,14 +42,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(5 * time.Minute); !condition(); time.Sleep(time.Second) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
+var eventually = poll.Poller{Interval: time.Second, Timeout: 5 * time.Minute}.Until
 
 func wantText(t *testing.T, got, want string) {
 	t.Helper()

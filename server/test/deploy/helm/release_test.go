@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 const (
@@ -38,15 +39,7 @@ func wantError(t *testing.T, err error, text string) {
 	}
 }
 
-func eventually(t *testing.T, condition func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(timeout); ; time.Sleep(time.Second) {
-		if err := condition(); err == nil || time.Now().After(deadline) {
-			check(t, err)
-			return
-		}
-	}
-}
+var eventually = poll.Poller{Interval: time.Second, Timeout: timeout}.Succeeds
 
 // run returns a program's standard output. An error includes all of its output.
 func run(stdin, program string, args ...string) (string, error) {

@@ -4,6 +4,7 @@ package sandbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
 // Repository returns the absolute path of a file in the repository.
@@ -103,15 +106,12 @@ func (s Shell) Refuse(t *testing.T, want string, args ...string) {
 // Await repeats a command for up to three minutes, until it succeeds with output that contains want.
 func (s Shell) Await(t *testing.T, want string, args ...string) {
 	t.Helper()
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(500 * time.Millisecond) {
-		out, err := s.Try(args...)
-		if err == nil && strings.Contains(out, want) {
-			return
+	poll.Poller{Interval: 500 * time.Millisecond, Timeout: 3 * time.Minute}.Succeeds(t, func() error {
+		if out, err := s.Try(args...); err != nil || !strings.Contains(out, want) {
+			return errors.Join(fmt.Errorf("%q printed %q, want %q", args, out, want), err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%q printed %q, want %q; error: %v", args, out, want, err)
-		}
-	}
+		return nil
+	})
 }
 
 // Start runs a command in the background until the test ends, and logs its output if the test fails.

@@ -17,6 +17,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -149,10 +150,10 @@ func (c *cluster) start(nodes ...*node) {
 
 func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Helper()
-	for start := time.Now(); !ok(); time.Sleep(100 * time.Millisecond) {
-		if c.t.Failed() || time.Since(start) > time.Minute {
-			c.t.Fatalf("gave up waiting for %s; members: %s", what, c.members())
-		}
+	met := false
+	poll.Poller{Interval: 100 * time.Millisecond, Timeout: time.Minute}.Wait(func() bool { met = ok(); return met || c.t.Failed() })
+	if !met {
+		c.t.Fatalf("gave up waiting for %s; members: %s", what, c.members())
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
@@ -32,14 +33,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func eventually(t *testing.T, condition string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(timeout); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting until %s", condition)
-		}
-	}
-}
+var eventually = poll.Poller{Interval: 100 * time.Millisecond, Timeout: timeout}.Until
 
 // cluster is a secured cluster in which each node has its own configuration file and key file.
 type cluster struct {

@@ -17,6 +17,7 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
+	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -101,10 +102,10 @@ func (c *cluster) runAs(token string, code int, args ...string) string {
 
 func (c *cluster) eventually(what string, ok func() bool) {
 	c.t.Helper()
-	for start := time.Now(); !ok(); time.Sleep(10 * time.Millisecond) {
-		if c.t.Failed() || time.Since(start) > time.Minute {
-			c.t.Fatalf("gave up waiting for %s", what)
-		}
+	met := false
+	poll.Poller{Interval: 10 * time.Millisecond, Timeout: time.Minute}.Wait(func() bool { met = ok(); return met || c.t.Failed() })
+	if !met {
+		c.t.Fatalf("gave up waiting for %s", what)
 	}
 }
 

@@ -5,37 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/test/smalldisk"
 )
-
-const diskBytes = 64 << 20
-
-// smallDisk returns the path of a small file system. It lives in the mount namespace of a helper
-// process, so it needs no privileges.
-func smallDisk(t *testing.T) string {
-	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "unshare", "--map-root-user", "--mount", "sh", "-c",
-		fmt.Sprintf(`mount -t tmpfs -o size=%d tmpfs "$0" && echo && exec sleep 600`, diskBytes), dir)
-	mounted, err := cmd.StdoutPipe()
-	check(t, err)
-	check(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() })
-	if _, err := mounted.Read(make([]byte, 1)); err != nil {
-		t.Fatal("cannot mount a tmpfs: this test needs unprivileged user namespaces")
-	}
-	return fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, dir)
-}
 
 // fill uses up the disk, and returns a function that frees the space.
 func fill(t *testing.T, disk string) (free func()) {
 	path := filepath.Join(disk, "filler")
-	if err := os.WriteFile(path, make([]byte, diskBytes+1), 0o600); !errors.Is(err, syscall.ENOSPC) {
+	if err := os.WriteFile(path, make([]byte, smalldisk.Bytes+1), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("got %v, want a full disk", err)
 	}
 	return func() { check(t, os.Remove(path)) }
@@ -43,7 +25,7 @@ func fill(t *testing.T, disk string) (free func()) {
 
 // HF-17.6
 func TestFullDisk(t *testing.T) {
-	disk := smallDisk(t)
+	disk := smalldisk.New(t)
 	dir := filepath.Join(disk, "audit")
 	c := startCluster(t, 1, "--audit-dir", dir, "--snapshot-bytes=1048576", "--trailing=8")
 	node := c.Nodes[0]
