@@ -10,16 +10,17 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // The retry finds that the first attempt has already ended the grant.
 func TestRevokeSucceedsAfterLostResponse(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault {
-			if call.n == 1 {
-				return fault{dropResponse: true}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.N == 1 {
+				return fakecluster.Fault{DropResponse: true}
 			}
-			return fault{err: wireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER})}
+			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_HOLDER})}
 		})
 		if err := c.Admin().RevokeGrant(t.Context(), GrantRef{SessionID: 1, GrantID: 7}, ""); err != nil {
 			t.Error(err)
@@ -30,7 +31,9 @@ func TestRevokeSucceedsAfterLostResponse(t *testing.T) {
 
 func TestAdminCallTimeout(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "GetStatus"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "GetStatus"}
+		})
 		start := time.Now()
 		_, err := c.Admin().Status(t.Context())
 		wantErr(t, err, ErrUnavailable)
@@ -42,20 +45,20 @@ func TestAdminCallTimeout(t *testing.T) {
 
 // HF-11.7
 func TestOutcomeOfRetriedCalls(t *testing.T) {
-	reject := func(r v1.ErrorReason) fault {
-		return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: r})}
+	reject := func(r v1.ErrorReason) fakecluster.Fault {
+		return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeUnavailable, &v1.Error{Reason: r})}
 	}
 	noQuorum, gone := reject(v1.ErrorReason_ERROR_REASON_NO_QUORUM), reject(v1.ErrorReason_ERROR_REASON_NOT_HOLDER)
 	ref := GrantRef{SessionID: 1, GrantID: 7}
 	for name, test := range map[string]struct {
-		first, rest fault
+		first, rest fakecluster.Fault
 		down        bool // the first endpoint refuses connections
 		want        Reason
 	}{
-		"lost response, then no quorum":   {first: fault{dropResponse: true}, rest: noQuorum, want: ErrOutcomeUnknown},
-		"lost response, then throttled":   {first: fault{dropResponse: true}, rest: rateLimited(), want: ErrOutcomeUnknown},
+		"lost response, then no quorum":   {first: fakecluster.Fault{DropResponse: true}, rest: noQuorum, want: ErrOutcomeUnknown},
+		"lost response, then throttled":   {first: fakecluster.Fault{DropResponse: true}, rest: fakecluster.RateLimited(), want: ErrOutcomeUnknown},
 		"unknown outcome, then no quorum": {first: reject(v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN), rest: noQuorum, want: ErrOutcomeUnknown},
-		"no quorum, then no response":     {first: noQuorum, rest: fault{hang: true}, want: ErrOutcomeUnknown},
+		"no quorum, then no response":     {first: noQuorum, rest: fakecluster.Fault{Hang: true}, want: ErrOutcomeUnknown},
 		"no quorum throughout":            {first: noQuorum, rest: noQuorum, want: ErrNoQuorum},
 		"no quorum, then gone":            {first: noQuorum, rest: gone, want: ErrNotHolder},
 		"refused, then gone":              {down: true, first: gone, rest: gone, want: ErrNotHolder},
@@ -71,12 +74,12 @@ func TestOutcomeOfRetriedCalls(t *testing.T) {
 				f := newFakeCluster(t)
 				c := f.client([]string{"n2", "n1"})
 				defer f.stop(c)
-				f.setDown("n1", test.down)
-				f.inject(func(call fakeCall) fault {
+				f.SetDown("n1", test.down)
+				f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 					switch {
-					case call.method != method:
-						return fault{}
-					case call.n == 1:
+					case call.Method != method:
+						return fakecluster.Fault{}
+					case call.N == 1:
 						return test.first
 					}
 					return test.rest
@@ -96,17 +99,17 @@ func TestOnlyCallsThatChangeStateHaveUnknownOutcomes(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		seen := map[string]bool{}
-		f.inject(func(call fakeCall) fault {
-			if !seen[call.method] {
-				seen[call.method] = true
-				return fault{dropResponse: true}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if !seen[call.Method] {
+				seen[call.Method] = true
+				return fakecluster.Fault{DropResponse: true}
 			}
-			return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
+			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
 		})
 		wantErr(t, h.Release(t.Context()), ErrOutcomeUnknown)
 		if _, err := c.GetLock(t.Context(), "a"); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("a read failed with %v", err)
 		}
-		f.inject(nil)
+		f.Inject(nil)
 	})
 }

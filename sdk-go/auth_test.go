@@ -17,6 +17,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // newError creates and closes a client, and checks that neither it nor the error shows the token.
@@ -100,10 +102,12 @@ func TestLeaderHintCannotExposeToken(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, _ *Client) {
 		c := f.client([]string{"localhost"}, WithAuthToken("s3cret"))
 		defer c.Close(t.Context())
-		f.inject(func(fakeCall) fault { return fault{err: notLeader("http://n1")} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Err: fakecluster.NotLeader("http://n1")}
+		})
 		_, err := c.GetLock(t.Context(), "a")
 		wantErr(t, err, ErrNotLeader)
-		if n := f.dialCount("n1"); n != 0 {
+		if n := f.DialCount("n1"); n != 0 {
 			t.Errorf("dialed the plaintext leader %d times", n)
 		}
 	})
@@ -139,17 +143,17 @@ func TestHangingCallbackDoesNotDelayRenewals(t *testing.T) {
 
 // HF-11.16
 func TestOnlyBlockedCallsOutliveSeveralTokens(t *testing.T) {
-	callback := func(context.Context) (string, time.Time, error) { return newNonce(), time.Time{}, nil }
+	callback := func(context.Context) (string, time.Time, error) { return session.NewNonce(), time.Time{}, nil }
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault {
-			if call.n > 3 {
-				return fault{}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.N > 3 {
+				return fakecluster.Fault{}
 			}
-			return fault{requestDelay: 2 * time.Second, err: connect.NewError(connect.CodeUnauthenticated, errors.New("expired"))}
+			return fakecluster.Fault{RequestDelay: 2 * time.Second, Err: connect.NewError(connect.CodeUnauthenticated, errors.New("expired"))}
 		})
 		_, err := c.GetLock(t.Context(), "a")
 		wantErr(t, err, ErrUnauthenticated)
-		if n := f.count("GetLock"); n != 2 {
+		if n := f.Count("GetLock"); n != 2 {
 			t.Errorf("got %d attempts, want 2", n)
 		}
 		must[*Detached](t)(c.AcquireDetached(t.Context(), c.Lock("a")))
@@ -161,8 +165,8 @@ func TestReleaseLeavesThrottledBatch(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		awaitEventStream(t, c)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault {
-			return map[int]fault{2: {responseDelay: time.Second}, 3: {responseDelay: time.Second}, 4: rateLimited()}[call.n]
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return map[int]fakecluster.Fault{2: {ResponseDelay: time.Second}, 3: {ResponseDelay: time.Second}, 4: fakecluster.RateLimited()}[call.N]
 		})
 		start := time.Now()
 		var last <-chan acquireResult

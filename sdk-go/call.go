@@ -9,6 +9,8 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -21,25 +23,23 @@ var (
 	adminCall = transport.CallOptions{LongRunning: true, Timeout: 30 * time.Second}
 )
 
-// callOnce sends an RPC without retrying it.
-func callOnce[T any](ctx context.Context, t *transport.Transport, opts transport.CallOptions,
-	rpc transport.RPC[T]) (T, transport.Timing, error) {
-	resp, timing, err := transport.Once(ctx, t, opts, rpc)
-	return resp, timing, publicError(err)
-}
-
 // callWithRetry retries an RPC until ctx is done. label names the call in error messages.
 func callWithRetry[T any](ctx context.Context, t transport.Target, opts transport.CallOptions, label string,
 	rpc transport.RPC[T]) (T, transport.Timing, error) {
 	resp, timing, err := transport.Retry(ctx, t, opts, rpc)
+	return resp, timing, retryError(ctx, label, err)
+}
+
+// retryError converts the error of transport.Retry, which may be nil.
+func retryError(ctx context.Context, label string, err error) error {
 	if interrupted, ok := errors.AsType[*transport.InterruptedError](err); ok {
 		err := contextError(ctx, label, publicError(interrupted.Last))
 		if interrupted.Unknown != nil {
 			err = unknownOutcome(err, label, fromAPIError(interrupted.Unknown))
 		}
-		return resp, timing, err
+		return err
 	}
-	return resp, timing, publicError(err)
+	return publicError(err)
 }
 
 // unknownOutcome returns the error of a call that ended with err, although an attempt may have taken
@@ -121,7 +121,7 @@ func publicError(err error) error {
 func fromAPIError(e *apierror.Error) *Error {
 	return &Error{Reason: Reason(e.Reason), Message: e.Message, Hint: e.Hint, Field: e.Field, Limit: e.Limit,
 		RetryAfter: e.RetryAfter, Ended: endReasonFromProto(e.Ended), cause: publicError(e.Cause),
-		retryable: e.Retryable(), unknown: transport.LeavesOutcomeUnknown(e)}
+		retryable: e.Retryable(), idle: e.Idle}
 }
 
 // retryable reports whether err is an RPC error after which the same request may still succeed.
@@ -168,4 +168,21 @@ func isClientCause(cause, ctxErr error) bool {
 	reason := reasonOf(cause)
 	return reason == ErrClosed || reason == ErrReleased ||
 		reason == ErrUnavailable && errors.Is(ctxErr, context.DeadlineExceeded)
+}
+
+// withReleaseGrace returns a context for a release. It ignores the cancellation of ctx for the
+// first 5s (HF-11.9), and expires after timeout or 5s, whichever is longer.
+func withReleaseGrace(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(timeout, session.ReleaseGrace))
+	grace, expire := context.WithCancelCause(grace)
+	start := time.Now()
+	stop := context.AfterFunc(ctx, func() {
+		if clock.Sleep(grace, session.ReleaseGrace-time.Since(start)) {
+			expire(context.DeadlineExceeded)
+		}
+	})
+	return grace, func() {
+		stop()
+		cancel()
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -21,11 +22,11 @@ func TestAttemptTimeoutAdapts(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		var starts []time.Time
-		hang := func(call fakeCall) fault {
-			if call.method == "Execute" {
+		hang := func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" {
 				starts = append(starts, time.Now())
 			}
-			return fault{hang: call.method == "Execute"}
+			return fakecluster.Fault{Hang: call.Method == "Execute"}
 		}
 		wantGaps := func(want ...time.Duration) {
 			t.Helper()
@@ -36,10 +37,10 @@ func TestAttemptTimeoutAdapts(t *testing.T) {
 			}
 			starts = nil
 		}
-		f.inject(hang)
+		f.Inject(hang)
 		got := acquireAsync(c, "b")
 		time.Sleep(35 * time.Second)
-		f.inject(nil)
+		f.Inject(nil)
 		wantGaps(3*time.Second, 6*time.Second, 12*time.Second)
 		if a := <-got; a.err != nil {
 			t.Fatal(a.err)
@@ -55,10 +56,10 @@ func TestAttemptTimeoutAdapts(t *testing.T) {
 		for range 10 { // refills the retry budget
 			_ = must[*Handle](t)(c.Lock("c").Acquire(t.Context())).Release(t.Context())
 		}
-		f.inject(hang)
+		f.Inject(hang)
 		got = acquireAsync(c, "d")
 		time.Sleep(10 * time.Second)
-		f.inject(nil)
+		f.Inject(nil)
 		wantGaps(3*time.Second, 6*time.Second)
 		<-got
 	}, WithTTL(10*time.Minute)) // avoids renewals, whose fast responses would lower the timeout
@@ -69,16 +70,16 @@ func TestStreamOpenTimeoutAdapts(t *testing.T) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait() // until its stream is open
 		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Events" {
-				return fault{requestDelay: 8 * time.Second}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Events" {
+				return fakecluster.Fault{RequestDelay: 8 * time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
-		before := f.count("Events")
-		f.breakStreams()
+		before := f.Count("Events")
+		f.BreakStreams()
 		time.Sleep(9 * time.Second)
-		if calls := f.count("Events") - before; calls != 1 {
+		if calls := f.Count("Events") - before; calls != 1 {
 			t.Errorf("opened %d streams, want 1", calls)
 		}
 	})
@@ -87,7 +88,9 @@ func TestStreamOpenTimeoutAdapts(t *testing.T) {
 func TestCancelledCallDoesNotLowerTimeout(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "GetLock"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "GetLock"}
+		})
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		if _, err := c.GetLock(ctx, "a"); err == nil || c.transport.Timeouts.Level.Load() != transport.MaxTimeoutLevel {
@@ -104,9 +107,9 @@ func TestReadFailsOverWithinCallTimeout(t *testing.T) {
 		defer f.stop(c)
 		c.transport.Timeouts.Level.Store(transport.MaxTimeoutLevel)
 		firstHost := ""
-		f.inject(func(call fakeCall) fault {
-			firstHost = cmp.Or(firstHost, call.host)
-			return fault{hang: call.host == firstHost}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			firstHost = cmp.Or(firstHost, call.Host)
+			return fakecluster.Fault{Hang: call.Host == firstHost}
 		})
 		if _, err := c.GetLock(t.Context(), "a"); err != nil {
 			t.Errorf("no failover from %s: %v", firstHost, err)
@@ -117,15 +120,15 @@ func TestReadFailsOverWithinCallTimeout(t *testing.T) {
 // HF-11.12: the last calls queue for longer than the attempt timeout, yet none is retried.
 func TestReadConcurrencyIsLimited(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(fakeCall) fault { return fault{requestDelay: time.Second} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{RequestDelay: time.Second} })
 		start, errs := time.Now(), make([]error, 5*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
 		for i := range errs {
 			all.Go(func() { _, errs[i] = c.GetLock(t.Context(), "a") })
 		}
 		all.Wait()
-		if took, err := time.Since(start), errors.Join(errs...); took != 5*time.Second || f.count("GetLock") != len(errs) || err != nil {
-			t.Errorf("%d calls in %v, %v; want %d in 5s", f.count("GetLock"), took, err, len(errs))
+		if took, err := time.Since(start), errors.Join(errs...); took != 5*time.Second || f.Count("GetLock") != len(errs) || err != nil {
+			t.Errorf("%d calls in %v, %v; want %d in 5s", f.Count("GetLock"), took, err, len(errs))
 		}
 	})
 }
@@ -133,7 +136,9 @@ func TestReadConcurrencyIsLimited(t *testing.T) {
 // HF-11.12
 func TestFullLimitersAreIndependentAndTimeOutAsUnavailable(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "GetLock" || call.method == "Renew"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "GetLock" || call.Method == "Renew"}
+		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		errs := make([]error, 4*transport.ConcurrencyLimit)
@@ -144,7 +149,7 @@ func TestFullLimitersAreIndependentAndTimeOutAsUnavailable(t *testing.T) {
 		}
 		synctest.Wait()
 		must[*Handle](t)(c.Lock("a").Acquire(ctx))
-		if reads, renewals := f.count("GetLock"), f.count("Renew"); reads != transport.ConcurrencyLimit || renewals != transport.ConcurrencyLimit {
+		if reads, renewals := f.Count("GetLock"), f.Count("Renew"); reads != transport.ConcurrencyLimit || renewals != transport.ConcurrencyLimit {
 			t.Errorf("%d reads and %d renewals are in flight", reads, renewals)
 		}
 		all.Wait()
@@ -154,14 +159,14 @@ func TestFullLimitersAreIndependentAndTimeOutAsUnavailable(t *testing.T) {
 				t.Fatalf("got %v (%v), want UNAVAILABLE", reasonOf(err), err)
 			}
 		}
-		f.inject(nil)
+		f.Inject(nil)
 		must[*LockInfo](t)(c.GetLock(t.Context(), "a"))
 	})
 }
 
 func TestCancelledReadsAreNotUnavailable(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(fakeCall) fault { return fault{hang: true} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: true} })
 		ctx, cancel := context.WithCancel(t.Context())
 		errs := make([]error, 2*transport.ConcurrencyLimit)
 		var all sync.WaitGroup
@@ -171,7 +176,7 @@ func TestCancelledReadsAreNotUnavailable(t *testing.T) {
 		synctest.Wait()
 		cancel()
 		all.Wait()
-		f.inject(nil)
+		f.Inject(nil)
 		for _, err := range errs {
 			if reasonOf(err) != ErrCancelled || !errors.Is(err, context.Canceled) || errors.Is(err, ErrUnavailable) {
 				t.Fatalf("got %v (%v), want CANCELLED", reasonOf(err), err)
@@ -184,7 +189,7 @@ func TestCancelledReadsAreNotUnavailable(t *testing.T) {
 // timeout.
 func TestDetachedReleaseTimesOutAsUnavailable(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(fakeCall) fault { return fault{hang: true} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: true} })
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		errs := make([]error, 3*transport.ConcurrencyLimit)
@@ -193,7 +198,7 @@ func TestDetachedReleaseTimesOutAsUnavailable(t *testing.T) {
 			all.Go(func() { _, errs[i] = c.ReleaseDetached(ctx, GrantRef{SessionID: 1, GrantID: 1}) })
 		}
 		all.Wait()
-		f.inject(nil)
+		f.Inject(nil)
 		for _, err := range errs {
 			if reasonOf(err) != ErrUnavailable && reasonOf(err) != ErrOutcomeUnknown { // the latter if it was sent
 				t.Fatalf("got %v (%v), want UNAVAILABLE", reasonOf(err), err)
@@ -216,16 +221,16 @@ func TestForeignCancelCauseIsNotReturnedAsResult(t *testing.T) {
 func TestDeadlineErrorIncludesLastFailure(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		calls := 0
-		f.inject(func(call fakeCall) fault {
-			if call.method != "GetLock" {
-				return fault{}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method != "GetLock" {
+				return fakecluster.Fault{}
 			}
 			calls++
 			if calls == 1 {
-				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{
+				return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeUnavailable, &v1.Error{
 					Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM, Message: "there is no quorum"})}
 			}
-			return fault{hang: true}
+			return fakecluster.Fault{Hang: true}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -233,6 +238,6 @@ func TestDeadlineErrorIncludesLastFailure(t *testing.T) {
 		if calls != 2 || err == nil || !strings.Contains(err.Error(), "there is no quorum") {
 			t.Fatal(calls, err)
 		}
-		f.inject(nil)
+		f.Inject(nil)
 	})
 }

@@ -3,16 +3,15 @@ package holdfast
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -21,7 +20,6 @@ const (
 	minFailoverTTL     = 5 * time.Second // a session with a shorter TTL may expire during a failover
 	defaultCallTimeout = 10 * time.Second
 	maxTimeout         = 365 * 24 * time.Hour // effectively infinite, but safe to add without overflow
-	releaseGrace       = 5 * time.Second      // how long a release is awaited although its context is done
 )
 
 // Client acquires locks in one namespace, at its home. It opens a session on the first acquire
@@ -46,8 +44,7 @@ type Client struct {
 	wg     sync.WaitGroup
 	done   chan struct{} // closed when the first Close returns
 
-	live atomic.Pointer[session] // the most recently opened session; read without mu
-	ops  opPool
+	live atomic.Pointer[session.Session] // the most recently opened session; read without mu
 
 	mu      sync.Mutex
 	closed  bool
@@ -60,7 +57,7 @@ type Client struct {
 // are guarded by Client.mu.
 type sessionFuture struct {
 	done    chan struct{} // closed when s or err is set
-	s       *session
+	s       *session.Session
 	err     error
 	waiters int
 	cancel  context.CancelFunc
@@ -109,19 +106,19 @@ func New(opts ...Option) (*Client, error) {
 
 // onEpoch ends the session as soon as any call shows that the cluster was recovered (HF-11.20).
 func (c *Client) onEpoch(ref *v1.ClusterRef) {
-	if s := c.live.Load(); s != nil && s.clusterID == ref.GetClusterId() {
-		s.checkEpoch(ref)
+	if s := c.live.Load(); s != nil {
+		s.ObserveEpoch(ref)
 	}
 }
 
 // session returns the live session, opening one if necessary. Concurrent callers share one attempt,
 // which is cancelled when the last of them stops waiting. If the cluster refuses sessions, a positive
 // waitLimit replaces the call timeout (HF-11.18).
-func (c *Client) session(ctx context.Context, waitLimit time.Duration) (*session, error) {
+func (c *Client) session(ctx context.Context, waitLimit time.Duration) (*session.Session, error) {
 	if err := c.checkCluster(ctx); err != nil {
 		return nil, err
 	}
-	if s := c.live.Load(); s != nil && !s.done.Load() {
+	if s := c.live.Load(); s != nil && s.Err() == nil {
 		return s, nil
 	}
 	c.mu.Lock()
@@ -129,7 +126,7 @@ func (c *Client) session(ctx context.Context, waitLimit time.Duration) (*session
 		c.mu.Unlock()
 		return nil, errClosed()
 	}
-	if c.current == nil || c.current.s != nil && c.current.s.hasEnded() {
+	if c.current == nil || c.current.s != nil && c.current.s.Err() != nil {
 		c.current = c.startSession()
 	}
 	future := c.current
@@ -188,13 +185,13 @@ func (c *Client) startSession() *sessionFuture {
 	future := &sessionFuture{done: make(chan struct{}), cancel: cancel}
 	c.wg.Go(func() {
 		defer cancel()
-		s, err := openSession(ctx, c)
+		s, err := c.openSession(ctx)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		defer close(future.done)
 		if c.current != future { // every caller has stopped waiting
 			if s != nil {
-				c.wg.Go(func() { _ = s.close(c.ctx) })
+				c.wg.Go(func() { _ = c.closeSession(c.ctx, s) })
 			}
 			return
 		}
@@ -205,6 +202,17 @@ func (c *Client) startSession() *sessionFuture {
 		}
 	})
 	return future
+}
+
+func (c *Client) openSession(ctx context.Context) (*session.Session, error) {
+	s, err := session.Open(ctx, c.router, session.Config{
+		Namespace: c.cfg.namespace, Metadata: c.cfg.metadata,
+		TTL: c.cfg.ttl, SafetyMargin: c.cfg.safetyMargin, CallTimeout: c.cfg.callTimeout, Clock: c.cfg.clock,
+		Logger: c.log, Warnings: c.warnings,
+		Context: c.ctx, Go: c.wg.Go,
+		Export: exportError, OnLoss: c.telemetry.recordLoss,
+	})
+	return s, retryError(ctx, "open session", err)
 }
 
 // callTimer returns a timer for the call timeout. It never fires if ctx has its own deadline.
@@ -243,10 +251,7 @@ func (c *Client) SessionID(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return s.id, nil
+	return s.ID(), nil
 }
 
 func errClosed() error { return &Error{Reason: ErrClosed, Message: "the client is closed"} }
-
-// newNonce returns a random idempotency key.
-func newNonce() string { return strings.ToLower(rand.Text()) }

@@ -10,21 +10,22 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 func TestCloseAfterLossReleasesLocks(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		<-h.Lost()
-		f.setDown("n1", false)
-		if f.held() != 1 {
+		f.SetDown("n1", false)
+		if f.Held() != 1 {
 			t.Fatal("setup: the server must still hold the grant")
 		}
 		if err := c.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Error("Close left the lock held until the session expires")
 		}
 	})
@@ -33,11 +34,11 @@ func TestCloseAfterLossReleasesLocks(t *testing.T) {
 func TestCloseOfExpiredSessionSucceeds(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault {
-			if call.method != "CloseSession" {
-				return fault{}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method != "CloseSession" {
+				return fakecluster.Fault{}
 			}
-			return fault{err: wireError(connect.CodeFailedPrecondition, &v1.Error{
+			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeFailedPrecondition, &v1.Error{
 				Reason: v1.ErrorReason_ERROR_REASON_SESSION_EXPIRED})}
 		})
 		if err := c.Close(t.Context(), ReleaseLocks()); err != nil {
@@ -79,7 +80,7 @@ func TestCloseAbortsSessionlessCalls(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
-				f.inject(func(fakeCall) fault { return fault{hang: true} })
+				f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: true} })
 				inFlight := make(chan error, 1)
 				go func() { inFlight <- do(ctx, c) }()
 				synctest.Wait()
@@ -92,7 +93,7 @@ func TestCloseAbortsSessionlessCalls(t *testing.T) {
 						t.Errorf("got %v, want %v", err, ErrClosed)
 					}
 				}
-				if took, made := time.Since(closed), f.count(method); took > 0 || made != 1 {
+				if took, made := time.Since(closed), f.Count(method); took > 0 || made != 1 {
 					t.Errorf("%d calls, ending %v after Close; want 1, ending immediately", made, took)
 				}
 			})
@@ -102,11 +103,11 @@ func TestCloseAbortsSessionlessCalls(t *testing.T) {
 
 func TestConcurrentCallersShareSession(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault {
-			if call.method == "OpenSession" {
-				return fault{requestDelay: 2 * time.Second}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "OpenSession" {
+				return fakecluster.Fault{RequestDelay: 2 * time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -122,8 +123,9 @@ func TestConcurrentCallersShareSession(t *testing.T) {
 
 func TestZeroTTLSelectsDefault(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		if h := must[*Handle](t)(c.Lock("a").Acquire(t.Context())); h.hold.s.ttl != defaultTTL {
-			t.Fatal(h.hold.s.ttl)
+		awaitEventStream(t, c)
+		if ttl := f.Opened[0].GetTtl().AsDuration(); ttl != defaultTTL {
+			t.Fatal(ttl)
 		}
 	}, WithTTL(0))
 }
@@ -137,7 +139,7 @@ func TestCloseWhileOpening(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
 		c := f.client(nil)
-		f.inject(func(fakeCall) fault { return fault{hang: true} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: true} })
 		got := acquireAsync(c, "a")
 		time.Sleep(time.Second)
 		f.stop(c)
@@ -148,7 +150,7 @@ func TestCloseWhileOpening(t *testing.T) {
 func TestExtremeTimeoutsDoNotOverflow(t *testing.T) {
 	for _, timeout := range []time.Duration{0, math.MaxInt64} {
 		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-			f.delayBatches(time.Second)
+			f.DelayBatches(time.Second)
 			time.Sleep(time.Second)
 			h, _, err := c.Lock("a").TryAcquire(t.Context())
 			wantErr(t, err, nil)
@@ -157,7 +159,7 @@ func TestExtremeTimeoutsDoNotOverflow(t *testing.T) {
 	}
 	ctx, cancel := context.WithDeadline(t.Context(), time.Now().AddDate(1000, 0, 0))
 	defer cancel()
-	if wait := serverWaitLimit(ctx, &noOptions); wait != maxWaitLimit {
+	if wait := noOptions.ServerWaitLimit(ctx); wait != 24*time.Hour {
 		t.Errorf("wait limit = %v, want the maximum", wait)
 	}
 	_, err := New(Endpoints("http://n1"), WithCallTimeout(-time.Second))
@@ -168,11 +170,11 @@ func TestExtremeTimeoutsDoNotOverflow(t *testing.T) {
 func TestConcurrentCloseWaitsForRelease(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(fakeCall) fault { return fault{requestDelay: time.Second} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{RequestDelay: time.Second} })
 		go func() { _ = c.Close(t.Context(), ReleaseLocks()) }()
 		synctest.Wait()
 		wantErr(t, c.Close(t.Context()), nil)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Error("the lock is still held")
 		}
 	})
@@ -180,14 +182,14 @@ func TestConcurrentCloseWaitsForRelease(t *testing.T) {
 
 func TestOpenSessionStopsWithLastCaller(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx)
 		wantErr(t, err, context.DeadlineExceeded)
-		before := f.dialCount("n1")
+		before := f.DialCount("n1")
 		time.Sleep(time.Minute)
-		if n := f.dialCount("n1"); n != before {
+		if n := f.DialCount("n1"); n != before {
 			t.Fatalf("dialled %d times after the last caller left", n-before)
 		}
 	})

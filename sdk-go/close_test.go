@@ -28,8 +28,8 @@ func TestCloseWithReleaseLocks(t *testing.T) {
 		waits := acquireAsync(c, "a")
 		synctest.Wait()
 		wantErr(t, c.Close(cancelledContext(), ReleaseLocks()), nil)
-		if f.held() != 0 || h.LostReason() != LostClosed || context.Cause(h.Context()) == nil {
-			t.Fatal(f.held(), h.LostReason())
+		if f.Held() != 0 || h.LostReason() != LostClosed || context.Cause(h.Context()) == nil {
+			t.Fatal(f.Held(), h.LostReason())
 		}
 		wantErr(t, (<-waits).err, ErrClosed)
 		_, err := c.Lock("a").Acquire(t.Context())
@@ -68,13 +68,13 @@ func TestCloseWaitsForWork(t *testing.T) {
 			must[*Handle](t)(c.Lock("d").Acquire(t.Context(), WithOwner(h.Owner())))}
 		for _, h := range handles {
 			synctest.Wait()
-			if len(closed) > 0 || h.Check() != nil || f.waiting() != 0 {
-				t.Fatalf("closed: %t; %v: %v; %d waiting", len(closed) > 0, h, h.Check(), f.waiting())
+			if len(closed) > 0 || h.Check() != nil || f.Waiting() != 0 {
+				t.Fatalf("closed: %t; %v: %v; %d waiting", len(closed) > 0, h, h.Check(), f.Waiting())
 			}
 			wantErr(t, h.Release(t.Context()), nil)
 		}
 		synctest.Wait()
-		if len(closed) == 0 || <-closed != nil || f.count("CloseSession") != 1 {
+		if len(closed) == 0 || <-closed != nil || f.Count("CloseSession") != 1 {
 			t.Error("the session was not closed after the last release")
 		}
 	}, WithTTL(3*time.Second))
@@ -106,8 +106,8 @@ func TestCloseLetsRemainingLocksExpire(t *testing.T) {
 			}
 			wantErr(t, (<-waiter).err, ErrClosed)
 			wantErr(t, h.Release(t.Context()), nil)
-			if f.held() != 1 || f.waiting() != 0 || f.count("CloseSession") != 0 || len(logs.matching("locks=[orders]")) != 1 {
-				t.Errorf("%s: %d held, %d waiting, calls %v, logs %q", name, f.held(), f.waiting(), f.calls, logs.matching(""))
+			if f.Held() != 1 || f.Waiting() != 0 || f.Count("CloseSession") != 0 || len(logs.matching("locks=[orders]")) != 1 {
+				t.Errorf("%s: %d held, %d waiting, calls %v, logs %q", name, f.Held(), f.Waiting(), f.Calls, logs.matching(""))
 			}
 		}, logs.option())
 	}
@@ -121,7 +121,7 @@ func TestCloseEndsLeadershipAfterItsFunction(t *testing.T) {
 			led <- c.Election("boss").Lead(t.Context(), "me", func(ctx context.Context, h *Handle) error {
 				<-ctx.Done()
 				time.Sleep(time.Second)
-				if h.Check() != nil || f.held() != 1 {
+				if h.Check() != nil || f.Held() != 1 {
 					return errors.New("leadership ended while the function was running")
 				}
 				return context.Cause(ctx)
@@ -130,7 +130,7 @@ func TestCloseEndsLeadershipAfterItsFunction(t *testing.T) {
 		synctest.Wait()
 		wantErr(t, c.Close(t.Context()), nil)
 		wantErr(t, <-led, ErrClosed)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Error("the leader did not resign")
 		}
 	})

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // HF-11.13: the first acquire fails although every endpoint that responds works, and a frozen one
@@ -12,10 +14,10 @@ import (
 func TestEndpointsOfDifferentClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, foreign := newFakeCluster(t), newFakeCluster(t)
-		foreign.clusterID = "c2"
-		foreign.serve("n2")
-		f.hosts["n2"] = foreign.hosts["n2"]
-		f.inject(func(call fakeCall) fault { return fault{hang: call.host == "n3"} })
+		foreign.ClusterID = "c2"
+		foreign.Serve("n2")
+		f.Hosts["n2"] = foreign.Hosts["n2"]
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: call.Host == "n3"} })
 		c := f.client([]string{"n1", "n2", "n3"})
 		defer f.stop(c)
 
@@ -27,7 +29,7 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 		}
 		_, err = c.AcquireDetached(t.Context(), c.Lock("a"))
 		wantErr(t, err, ErrForked)
-		if f.held()+foreign.held() != 0 {
+		if f.Held()+foreign.Held() != 0 {
 			t.Error("a lock was granted")
 		}
 	})

@@ -3,14 +3,8 @@ package holdfast
 import (
 	"context"
 
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
-
-// declaration is the immutable set of maximum claims of one run of a job (HF-11.28).
-type declaration struct {
-	id     string
-	claims []Claim
-}
 
 // declarationKey is the context key of one client's declaration.
 type declarationKey struct{ c *Client }
@@ -26,7 +20,7 @@ type declarationKey struct{ c *Client }
 // Call Declare for each run, because concurrent runs that share a context count as one job.
 // Declarations do not nest: if ctx already has one, Declare returns ctx. Detached acquires ignore it.
 func (c *Client) Declare(ctx context.Context, locks ...Lockable) context.Context {
-	return c.DeclareWithID(ctx, newNonce(), locks...)
+	return c.DeclareWithID(ctx, session.NewNonce(), locks...)
 }
 
 // DeclareWithID is like [Client.Declare] for a job that spans processes. Each process passes the same
@@ -35,12 +29,12 @@ func (c *Client) DeclareWithID(ctx context.Context, id string, locks ...Lockable
 	if c.declarationOf(ctx, nil) != nil {
 		return ctx
 	}
-	return context.WithValue(ctx, declarationKey{c}, &declaration{id: id, claims: c.All(locks...).claims})
+	return context.WithValue(ctx, declarationKey{c}, &session.Declaration{ID: id, Claims: c.All(locks...).claims})
 }
 
 // declarationOf returns the declaration of ctx or else of its handle or the parent, or nil.
-func (c *Client) declarationOf(ctx context.Context, parent *Handle) *declaration {
-	if d, ok := ctx.Value(declarationKey{c}).(*declaration); ok {
+func (c *Client) declarationOf(ctx context.Context, parent *Handle) *session.Declaration {
+	if d, ok := ctx.Value(declarationKey{c}).(*session.Declaration); ok {
 		return d
 	}
 	for _, h := range [...]*Handle{scopeOf(ctx, c).handle, parent} { // Bind does not keep the values of the acquire's context
@@ -49,11 +43,4 @@ func (c *Client) declarationOf(ctx context.Context, parent *Handle) *declaration
 		}
 	}
 	return nil
-}
-
-func (d *declaration) toProto() *v1.Declaration {
-	if d == nil {
-		return nil
-	}
-	return &v1.Declaration{Id: d.id, Claims: mapSlice(d.claims, claimToProto)}
 }

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -49,8 +50,8 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 	}
 	ctx, done := cancelWith(ctx, c.closing)
 	defer done()
-	waitDeadline := time.Now().Add(cfg.waitLimit)
-	if limit := c.responseTimeout(ctx, &cfg); limit > 0 {
+	waitDeadline := time.Now().Add(cfg.WaitLimit)
+	if limit := cfg.ResponseTimeout(ctx, c.cfg.callTimeout); limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
@@ -63,23 +64,25 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 		if err != nil && (!endedByMove(err) || cfg.nonce != "") {
 			return nil, err
 		}
-		out := outcome{kind: resp.GetOutcome(), ended: resp.GetEnded(), cycle: resp.GetCycle(),
-			detail: resp.GetDetail(), retryAfter: resp.GetRetryAfter().AsDuration(), position: resp.GetPosition(),
-			blockers: resp.GetBlockers(), blockersTotal: resp.GetBlockersTotal()}
+		out := session.Refusal{Label: l.label(), Outcome: resp.GetOutcome(), Ended: resp.GetEnded(), Cycle: resp.GetCycle(),
+			Detail: resp.GetDetail(), RetryAfter: resp.GetRetryAfter().AsDuration()}
+		if len(resp.GetBlockers()) > 0 {
+			out.Queue = session.Queue{Position: resp.GetPosition(), Blockers: resp.GetBlockers(), BlockersTotal: resp.GetBlockersTotal()}
+		}
 		switch {
-		case out.kind == v1.Outcome_OUTCOME_GRANTED:
+		case out.Outcome == v1.Outcome_OUTCOME_GRANTED:
 			return detachedFromProto(resp, l.label())
-		case err != nil, out.ended == v1.EndReason_END_REASON_MOVED && cfg.nonce == "": // continue at the new home
-		case out.kind == v1.Outcome_OUTCOME_CANCELLED && cfg.nonce == "":
-		case outcomeFromProto(out.kind).endsWaitLimit() && cfg.nonce == "" && !cfg.hasLimit:
+		case err != nil, out.Ended == v1.EndReason_END_REASON_MOVED && cfg.nonce == "": // continue at the new home
+		case out.Outcome == v1.Outcome_OUTCOME_CANCELLED && cfg.nonce == "":
+		case outcomeFromProto(out.Outcome).endsWaitLimit() && cfg.nonce == "" && !cfg.HasLimit:
 		default:
-			return nil, (&op{label: l.label()}).outcomeError(out)
+			return nil, refusalError(&out)
 		}
 		if !clock.Sleep(ctx, transport.Backoff(failures)) {
 			return nil, contextError(ctx, l.label(), nil)
 		}
-		cfg.waitLimit = time.Until(waitDeadline)
-		if cfg.hasLimit && cfg.waitLimit <= 0 { // the server has not said that the lock is held
+		cfg.WaitLimit = time.Until(waitDeadline)
+		if cfg.HasLimit && cfg.WaitLimit <= 0 { // the server has not said that the lock is held
 			return nil, &Error{Reason: ErrUnavailable, Message: l.label() + ": the wait was interrupted, and its limit has passed"}
 		}
 	}
@@ -87,12 +90,16 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 
 // acquireSessionless sends one Acquire request. All retries use the same nonce.
 func (c *Client) acquireSessionless(ctx context.Context, l *request, cfg acquireConfig) (*v1.AcquireResponse, error) {
-	req := newAcquireRequest(l.claims, &cfg, serverWaitLimit(ctx, &cfg))
+	limiting := ctx
+	if cfg.nonce != "" { // a request with the caller's nonce must be the same each time that it is repeated (HF-7.1)
+		limiting = context.WithoutCancel(ctx)
+	}
+	req := session.NewAcquireRequest(l.claims, &cfg.Options, cfg.ServerWaitLimit(limiting))
 	req.Namespace, req.Nonce, req.Ttl = c.cfg.namespace, cfg.nonce, durationToProto(cfg.detachedTTL)
 	if req.GetNonce() == "" {
-		req.Nonce = newNonce()
+		req.Nonce = session.NewNonce()
 		// With the caller's nonce, another process must be able to send the same request (HF-11.19).
-		req.Metadata = cmp.Or(cfg.metadata, c.cfg.metadata)
+		req.Metadata = cmp.Or(cfg.Metadata, c.cfg.metadata)
 	}
 	start, attempts := time.Now(), 0
 	// A long wait must not occupy the only trial request of a half-open circuit breaker.
@@ -101,8 +108,8 @@ func (c *Client) acquireSessionless(ctx context.Context, l *request, cfg acquire
 		func(ctx context.Context, svc *transport.Services) (*v1.AcquireResponse, error) {
 			// Backoffs count against the wait limit, unless a nonce has to identify the same request (HF-7.1).
 			attempts++
-			if attempts > 1 && cfg.waitLimit > 0 && cfg.nonce == "" && !transport.MayHaveExecuted(ctx) {
-				req.Wait = durationToProto(max(cfg.waitLimit-time.Since(start), time.Millisecond))
+			if attempts > 1 && cfg.WaitLimit > 0 && cfg.nonce == "" && !transport.MayHaveExecuted(ctx) {
+				req.Wait = durationToProto(max(cfg.WaitLimit-time.Since(start), time.Millisecond))
 			}
 			return svc.Lock().Acquire(ctx, req)
 		})

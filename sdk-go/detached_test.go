@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // acquireDetachedAsync acquires in the background.
@@ -19,11 +21,11 @@ func acquireDetachedAsync(ctx context.Context, c *Client, opts ...DetachedOption
 
 // disconnectAcquires breaks the connections of the first calls of Acquire, each after a second.
 func disconnectAcquires(f *fakeCluster, calls int) {
-	f.inject(func(call fakeCall) fault {
-		if call.method == "Acquire" && call.n <= calls {
-			return fault{disconnectAfter: time.Second}
+	f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+		if call.Method == "Acquire" && call.N <= calls {
+			return fakecluster.Fault{DisconnectAfter: time.Second}
 		}
-		return fault{}
+		return fakecluster.Fault{}
 	})
 }
 
@@ -34,7 +36,7 @@ func TestDetachedWaitOutlivesItsConnection(t *testing.T) {
 		disconnectAcquires(f, 1)
 		got := acquireDetachedAsync(t.Context(), c, WithWaitLimit(time.Minute))
 		time.Sleep(10 * time.Second)
-		if f.waiting() != 1 {
+		if f.Waiting() != 1 {
 			t.Fatal("the acquire did not rejoin the queue")
 		}
 		if err := h.Release(t.Context()); err != nil {
@@ -43,12 +45,12 @@ func TestDetachedWaitOutlivesItsConnection(t *testing.T) {
 		if err := <-got; err != nil {
 			t.Fatal(err)
 		}
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if len(f.acquired) != 3 {
-			t.Fatalf("%d calls; want the first, its retry and another request", len(f.acquired))
+		f.Mu.Lock()
+		defer f.Mu.Unlock()
+		if len(f.Acquired) != 3 {
+			t.Fatalf("%d calls; want the first, its retry and another request", len(f.Acquired))
 		}
-		first, retry, restarted := f.acquired[0], f.acquired[1], f.acquired[2]
+		first, retry, restarted := f.Acquired[0], f.Acquired[1], f.Acquired[2]
 		if retry.GetNonce() != first.GetNonce() || restarted.GetNonce() == first.GetNonce() {
 			t.Error(first.GetNonce(), retry.GetNonce(), restarted.GetNonce())
 		}
@@ -75,7 +77,7 @@ func TestDetachedWaitEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		wantErr(t, <-acquireDetachedAsync(ctx, c), context.DeadlineExceeded)
 		synctest.Wait()
-		if n := f.count("Acquire"); n < 20 || n > 120 {
+		if n := f.Count("Acquire"); n < 20 || n > 120 {
 			t.Errorf("%d calls in a minute", n)
 		}
 	})
@@ -94,24 +96,26 @@ func TestDetachedWaitWithNonceIsNotRequeued(t *testing.T) {
 func TestDetachedReleaseIsIdempotent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		d := must[*Detached](t)(c.AcquireDetached(t.Context(), c.Lock("a")))
-		f.mu.Lock()
-		f.grants[d.ID].depth = 2
-		f.mu.Unlock()
-		f.inject(func(call fakeCall) fault { return fault{dropResponse: call.method == "Release" && call.n%2 == 1} })
+		f.Mu.Lock()
+		f.Grants[d.ID].Depth = 2
+		f.Mu.Unlock()
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{DropResponse: call.Method == "Release" && call.N%2 == 1}
+		})
 		for _, want := range []int{1, 0} {
 			depth, err := c.ReleaseDetached(t.Context(), d.Ref())
 			if err != nil || depth != want {
 				t.Fatal(depth, err)
 			}
 		}
-		if f.held() != 0 || f.count("Release") != 4 {
-			t.Fatal(f.held(), f.count("Release"))
+		if f.Held() != 0 || f.Count("Release") != 4 {
+			t.Fatal(f.Held(), f.Count("Release"))
 		}
 		_, err := c.ReleaseDetached(t.Context(), d.Ref())
 		if err != nil { // the first response is lost again, so NOT_HOLDER counts as success
 			t.Fatal(err)
 		}
-		f.inject(nil)
+		f.Inject(nil)
 		_, err = c.ReleaseDetached(t.Context(), d.Ref())
 		wantErr(t, err, ErrNotHolder)
 	})

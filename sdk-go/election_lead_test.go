@@ -8,20 +8,21 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 func TestLeadCampaignsAgainAfterLoss(t *testing.T) {
 	for name, lose := range map[string]func(*fakeCluster, *Handle){
-		"revocation": func(f *fakeCluster, h *Handle) { f.revoke(h.GrantID(), "test") },
+		"revocation": func(f *fakeCluster, h *Handle) { f.Revoke(h.GrantID(), "test") },
 		"long outage": func(f *fakeCluster, h *Handle) {
 			end := time.Now().Add(3 * time.Minute)
-			f.inject(func(fakeCall) fault {
+			f.Inject(func(fakecluster.Call) fakecluster.Fault {
 				if time.Now().After(end) {
-					return fault{}
+					return fakecluster.Fault{}
 				}
-				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
+				return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
 			})
-			f.releaseAtServer(h.GrantID()) // stands in for the expiry of the session
+			f.ReleaseAtServer(h.GrantID()) // stands in for the expiry of the session
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

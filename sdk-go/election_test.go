@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // Two campaigns must not both lead, even with a nested context or the same owner.
@@ -29,11 +30,11 @@ func TestObserveSurvivesOutage(t *testing.T) {
 		e := c.Election("scheduler")
 		must[*Handle](t)(e.Campaign(t.Context(), "one"))
 		outageEnd := time.Now().Add(time.Minute)
-		f.inject(func(call fakeCall) fault {
-			if call.method == "GetLock" && time.Now().Before(outageEnd) {
-				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "GetLock" && time.Now().Before(outageEnd) {
+				return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeUnavailable, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		for leader, err := range e.Observe(t.Context()) {
 			if err != nil || leader.Value != "one" {
@@ -50,7 +51,7 @@ func TestObserveIgnoresEarlierLeaders(t *testing.T) {
 		e := c.Election("scheduler")
 		leaderToken := must[*Handle](t)(e.Campaign(t.Context(), "one")).Token()
 		for _, token := range []int64{leaderToken - 2, leaderToken - 1, leaderToken, leaderToken + 1} {
-			f.watched = append(f.watched, &v1.WatchLocksResponse{
+			f.Watched = append(f.Watched, &v1.WatchLocksResponse{
 				Kind: v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, Claims: []*v1.Claim{{Name: "scheduler"}}, Token: token})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -60,7 +61,7 @@ func TestObserveIgnoresEarlierLeaders(t *testing.T) {
 				t.Error(leader)
 			}
 		}
-		if n := f.count("GetLock"); n != 3 {
+		if n := f.Count("GetLock"); n != 3 {
 			t.Errorf("%d reads, want 3: for the first event, the last event and the heartbeat", n)
 		}
 	})
@@ -97,8 +98,8 @@ func TestResignWithdrawsPendingCampaign(t *testing.T) {
 		wantErr(t, err, ErrCancelled)
 		wantErr(t, leader.Resign(t.Context()), nil)
 		time.Sleep(time.Second)
-		if f.held() != 0 || f.waiting() != 0 {
-			t.Fatalf("%d leaders and %d candidates remain", f.held(), f.waiting())
+		if f.Held() != 0 || f.Waiting() != 0 {
+			t.Fatalf("%d leaders and %d candidates remain", f.Held(), f.Waiting())
 		}
 		must[*Handle](t)(candidate.Campaign(t.Context(), "again"))
 	})

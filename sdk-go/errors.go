@@ -132,7 +132,6 @@ type Error struct {
 	Cycle         []CycleStep // the deadlock cycle, for ErrDeadlockVictim
 
 	cause     error
-	unknown   bool // an RPC failed, but may have been executed
 	retryable bool // an RPC failed, and the same request may still succeed
 	idle      bool // the session expired while it held no lock
 }
@@ -227,3 +226,13 @@ func invalidUTF8Error(reason Reason, field string) error {
 	}
 	return err
 }
+
+// endedMoved is the end reason of the sessions of a namespace that leaves its cluster (HF-11.31).
+const endedMoved EndReason = "MOVED"
+
+func endedByMove(err error) bool {
+	return reasonOf(err) == ErrSessionExpired && asError(err).Ended == endedMoved
+}
+
+// expiredIdle reports whether err is the expiry of a session that held no lock (HF-11.40).
+func expiredIdle(err error) bool { return reasonOf(err) == ErrSessionExpired && asError(err).idle }

@@ -12,6 +12,8 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // HF-11.10
@@ -26,7 +28,7 @@ func TestEveryReasonHasAConstant(t *testing.T) {
 		if !declared(reasonFromProto(r)) {
 			t.Errorf("%s has no constant", text)
 		}
-		err := fmt.Errorf("wrapped: %w", callError(wireError(connect.CodeInternal, &v1.Error{Reason: r, Message: "m"})))
+		err := fmt.Errorf("wrapped: %w", callError(fakecluster.WireError(connect.CodeInternal, &v1.Error{Reason: r, Message: "m"})))
 		for other := range v1.ErrorReason_name {
 			if reason := reasonFromProto(v1.ErrorReason(other)); errors.Is(err, reason) != (other == n) {
 				t.Errorf("errors.Is(%s, %s) is wrong", text, reason)
@@ -41,23 +43,6 @@ func TestEveryReasonHasAConstant(t *testing.T) {
 			if !declared(outcomeFromProto(o)) {
 				t.Errorf("%s has no constant", text)
 			}
-		}
-	}
-}
-
-func TestEveryEndReasonMapsToLostReason(t *testing.T) {
-	want := map[string]LostReason{
-		"RELEASED": LostClosed, "CLOSED": LostClosed, "ABANDONED": LostExpired,
-		"SESSION_EXPIRED": LostExpired, "LEASE_EXPIRED": LostExpired, "MAX_HOLD_REACHED": LostExpired,
-		"REVOKED": LostRevoked, "DEADLOCK_VICTIM": LostVictim, "RESTORED": LostForked, "MOVED": LostRevoked,
-	}
-	for n := range v1.EndReason_name {
-		r := v1.EndReason(n)
-		if r == v1.EndReason_END_REASON_UNSPECIFIED {
-			continue
-		}
-		if got := lostReasonOf(endReasonFromProto(r)); got != want[string(endReasonFromProto(r))] {
-			t.Errorf("%s: %q", r, got)
 		}
 	}
 }
@@ -117,3 +102,14 @@ func reasonFromProto(r v1.ErrorReason) Reason {
 
 // callError converts the error of a Connect call as the client does.
 func callError(err error) *Error { return fromAPIError(apierror.From(err)) }
+
+func TestLossReasonsOfTheSessionArePublic(t *testing.T) {
+	for reason, want := range map[session.LossReason]LostReason{
+		session.LostExpired: LostExpired, session.LostRevoked: LostRevoked, session.LostVictim: LostVictim,
+		session.LostClosed: LostClosed, session.LostForked: LostForked,
+	} {
+		if got, ok := errors.AsType[*LostError](exportError(&session.Loss{Reason: reason})); !ok || got.Reason != want {
+			t.Errorf("%s is exported as %v, want the reason %s", reason, got, want)
+		}
+	}
+}

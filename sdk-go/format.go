@@ -26,7 +26,7 @@ func (e *Error) LogValue() slog.Value {
 
 // String returns the lock's name, the grant reference and the fencing token.
 func (h *Handle) String() string {
-	return fmt.Sprintf("%s (grant %s, token %d)", h.hold.name, h.Ref(), h.Token())
+	return fmt.Sprintf("%s (grant %s, token %d)", h.ref.Label(), h.Ref(), h.Token())
 }
 
 // MarshalText encodes the result of [Handle.String], which encoding/json and log/slog then use. A

@@ -1,7 +1,6 @@
 package holdfast
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,10 +14,6 @@ type GrantRef struct {
 
 // String returns the reference as GRANT-SESSION, the form that all SDKs and the CLI accept (HF-5.3).
 func (r GrantRef) String() string { return fmt.Sprintf("%d-%d", r.GrantID, r.SessionID) }
-
-func (r GrantRef) compare(other GrantRef) int {
-	return cmp.Or(cmp.Compare(r.GrantID, other.GrantID), cmp.Compare(r.SessionID, other.SessionID))
-}
 
 // ParseGrantRef parses the result of GrantRef.String. It returns an error with ErrInvalidArgument
 // for anything else, including a grant ID without its session.

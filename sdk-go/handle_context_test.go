@@ -22,8 +22,8 @@ func TestLazyContextReflectsEarlierEvents(t *testing.T) {
 		outer := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		inner := must[*Handle](t)(c.Lock("c").Acquire(outer.Context()))
 		lost := must[*Handle](t)(c.Lock("d").Acquire(t.Context()))
-		f.revoke(outer.GrantID(), "")
-		f.revoke(lost.GrantID(), "")
+		f.Revoke(outer.GrantID(), "")
+		f.Revoke(lost.GrantID(), "")
 		synctest.Wait()
 		_ = lost.Release(t.Context())
 		_ = inner.Release(t.Context())
@@ -79,9 +79,8 @@ func TestLossRemainsCauseAfterRelease(t *testing.T) {
 				bound, cancel := h.Bind(t.Context())
 				defer cancel()
 				all = []context.Context{ctx, bound, h.Context()}
-				h.hold.s.lock()
-				defer h.hold.s.unlock()
-				h.hold.markLostLocked(LostRevoked, "")
+				f.Revoke(h.GrantID(), "")
+				<-h.Lost()
 				return nil
 			}), ErrLost)
 			for _, ctx := range all {
@@ -113,11 +112,6 @@ func TestDoContextCancellation(t *testing.T) {
 		left := make(chan context.Context, 1)
 		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { left <- ctx; return ctx.Err() }), nil)
 		wantErr(t, context.Cause(<-left), context.Canceled)
-		outer.hold.s.lock()
-		if n := len(outer.hold.subscribers); n != 1 {
-			t.Errorf("the outer hold has %d subscribers, want 1", n)
-		}
-		outer.hold.s.unlock()
 		wantErr(t, c.Lock("a").Do(within, ended), ErrLost)
 		wantErr(t, c.Lock("a").Do(within, func(ctx context.Context, _ *Handle) error { return context.Cause(ctx) }), ErrLost)
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // duringQueuedConversion calls fn while a conversion of h is blocked by another client's shared
@@ -59,11 +60,11 @@ func TestReenteredGrantIsNotDowngraded(t *testing.T) {
 		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 			outer := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context()))
 			inner := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(outer.Context(), WithOwner(outer.Owner())))
-			calls := f.count("Execute")
+			calls := f.Count("Execute")
 			if err := weaken(t.Context(), inner); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			if n := f.count("Execute"); n != calls || inner.Claims()[0] != (Claim{Name: "a", Mode: Exclusive}) {
+			if n := f.Count("Execute"); n != calls || inner.Claims()[0] != (Claim{Name: "a", Mode: Exclusive}) {
 				t.Errorf("%s: %d calls, claims = %v", name, n-calls, inner.Claims())
 			}
 			if err := inner.Release(t.Context()); err != nil {
@@ -72,7 +73,7 @@ func TestReenteredGrantIsNotDowngraded(t *testing.T) {
 			if err := weaken(t.Context(), outer); err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}
-			if n := f.count("Execute"); n == calls || outer.Claims()[0] == (Claim{Name: "a", Mode: Exclusive}) {
+			if n := f.Count("Execute"); n == calls || outer.Claims()[0] == (Claim{Name: "a", Mode: Exclusive}) {
 				t.Errorf("%s: no effect on an unshared grant", name)
 			}
 		})
@@ -87,33 +88,8 @@ func TestConversionOfReenteredGrantKeepsOldMode(t *testing.T) {
 		if err := inner.Convert(t.Context(), "a", IntentionExclusive); err != nil {
 			t.Fatal(err)
 		}
-		if got := f.mode(outer.GrantID()); got != v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE {
+		if got := f.Mode(outer.GrantID()); got != v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE {
 			t.Errorf("mode at the server = %v", got)
-		}
-	})
-}
-
-func TestReentryCancelsDowngradeWaitingForPermit(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		s := outer.hold.s
-		s.lock()
-		permit := outer.hold.convertPermitLocked()
-		s.unlock()
-		<-permit
-		done := make(chan error)
-		go func() { done <- outer.Downgrade(t.Context()) }()
-		synctest.Wait()
-		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
-		permit <- struct{}{}
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
-		if inner.Claims()[0].Mode != Exclusive || f.mode(inner.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
-			t.Error("the re-entered grant was downgraded")
-		}
-		if len(permit) != 1 {
-			t.Error("the conversion permit was leaked")
 		}
 	})
 }
@@ -131,9 +107,9 @@ func TestDeadlineDuringAConversionThroughSIX(t *testing.T) {
 		withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 			awaitEventStream(t, c)
 			h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-			f.delayBatches(2 * time.Second) // each step
+			f.DelayBatches(2 * time.Second) // each step
 			time.AfterFunc(time.Second/2, func() {
-				if got := f.mode(h.GrantID()); got != v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE {
+				if got := f.Mode(h.GrantID()); got != v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE {
 					t.Errorf("mode before the response is %v", got)
 				}
 			})
@@ -141,7 +117,7 @@ func TestDeadlineDuringAConversionThroughSIX(t *testing.T) {
 			defer cancel()
 			wantErr(t, h.Convert(ctx, "a", IntentionExclusive), test.err)
 			time.Sleep(10 * time.Second)
-			if got := f.mode(h.GrantID()); got != test.mode {
+			if got := f.Mode(h.GrantID()); got != test.mode {
 				t.Errorf("timeout %v: mode is %v, want %v", test.timeout, got, test.mode)
 			}
 		})
@@ -168,9 +144,9 @@ func TestConvert(t *testing.T) {
 		}
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		calls := f.count("Execute")
+		calls := f.Count("Execute")
 		wantErr(t, a.Upgrade(ended), context.Canceled)
-		if f.count("Execute") != calls {
+		if f.Count("Execute") != calls {
 			t.Error("a conversion was sent with a cancelled context")
 		}
 	})
@@ -180,19 +156,19 @@ func TestConvert(t *testing.T) {
 func TestRollbackPrecedesNextConversion(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		f.delayBatches(2 * time.Second)
+		f.DelayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		wantErr(t, a.Upgrade(ctx), context.DeadlineExceeded)
-		f.inject(nil)
+		f.Inject(nil)
 		if err := a.Upgrade(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if m := f.mode(a.GrantID()); m != v1.Mode_MODE_EXCLUSIVE {
+		if m := f.Mode(a.GrantID()); m != v1.Mode_MODE_EXCLUSIVE {
 			t.Fatalf("mode after a successful upgrade = %v", m)
 		}
-		if err := a.Downgrade(t.Context()); err != nil || f.mode(a.GrantID()) != v1.Mode_MODE_SHARED {
-			t.Fatal(err, f.mode(a.GrantID()))
+		if err := a.Downgrade(t.Context()); err != nil || f.Mode(a.GrantID()) != v1.Mode_MODE_SHARED {
+			t.Fatal(err, f.Mode(a.GrantID()))
 		}
 	})
 }
@@ -205,12 +181,12 @@ func TestConversionReportsRevocation(t *testing.T) {
 		upgraded := make(chan error, 1)
 		go func() { upgraded <- h.Upgrade(t.Context()) }()
 		synctest.Wait()
-		f.endConversions("maintenance")
+		f.EndConversions("maintenance")
 		var lost *LostError
 		if err := <-upgraded; !errors.As(err, &lost) || lost.Reason != LostRevoked || lost.Detail != "maintenance" {
 			t.Fatal(err)
 		}
-		f.revoke(h.GrantID(), "maintenance")
+		f.Revoke(h.GrantID(), "maintenance")
 	})
 }
 
@@ -221,9 +197,9 @@ func TestUnlimitedConversionIsResubmitted(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- a.Upgrade(t.Context()) }()
 		synctest.Wait()
-		f.endWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
+		f.EndWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
 		synctest.Wait()
-		f.endWaits(v1.Outcome_OUTCOME_SUSPENDED)
+		f.EndWaits(v1.Outcome_OUTCOME_SUSPENDED)
 		synctest.Wait()
 		_ = b.Release(t.Context())
 		if err := <-done; err != nil {
@@ -235,16 +211,16 @@ func TestUnlimitedConversionIsResubmitted(t *testing.T) {
 func TestCancelledUpgradeIsRolledBack(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		a := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		f.delayBatches(2 * time.Second)
+		f.DelayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		wantErr(t, a.Upgrade(ctx), context.DeadlineExceeded)
-		if f.mode(a.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
+		if f.Mode(a.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
 			t.Fatal("setup: the upgrade must precede the cancellation")
 		}
 		time.Sleep(10 * time.Second)
-		if f.mode(a.GrantID()) != v1.Mode_MODE_SHARED || a.Claims()[0].Mode != Shared {
-			t.Fatal(f.mode(a.GrantID()), a.Claims())
+		if f.Mode(a.GrantID()) != v1.Mode_MODE_SHARED || a.Claims()[0].Mode != Shared {
+			t.Fatal(f.Mode(a.GrantID()), a.Claims())
 		}
 	})
 }
@@ -254,12 +230,12 @@ func TestCancelledUpgradeIsRolledBack(t *testing.T) {
 func TestReentryDuringConversionGoesToServer(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		slow := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" && call.n == slow {
-				return fault{responseDelay: time.Second}
+		slow := f.Count("Execute") + 1
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" && call.N == slow {
+				return fakecluster.Fault{ResponseDelay: time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		done := make(chan error)
 		go func() { done <- outer.Downgrade(t.Context()) }()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // HF-11.9: release is attempted although the caller's context has ended.
@@ -16,19 +18,19 @@ func TestReleaseWithACancelledContext(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := h.Release(ctx); err != nil || f.held() != 0 {
-			t.Fatal(err, f.held())
+		if err := h.Release(ctx); err != nil || f.Held() != 0 {
+			t.Fatal(err, f.Held())
 		}
 		h = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		start := time.Now()
 		wantErr(t, h.Release(ctx), ErrUnavailable)
-		if took := time.Since(start); took < releaseGrace || took > releaseGrace+time.Second {
+		if took := time.Since(start); took < session.ReleaseGrace || took > session.ReleaseGrace+time.Second {
 			t.Fatalf("took %v", took)
 		}
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 		time.Sleep(3 * time.Second)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the release did not continue in the background")
 		}
 	})
@@ -63,7 +65,7 @@ func TestRevokedLock(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		other := must[*Handle](t)(c.Lock("b").Acquire(h.Context()))
 		synctest.Wait()
-		f.revoke(h.GrantID(), "maintenance")
+		f.Revoke(h.GrantID(), "maintenance")
 		<-h.Lost()
 		if h.LostReason() != LostRevoked {
 			t.Fatal(h.LostReason())
@@ -87,16 +89,18 @@ func TestRevokedLock(t *testing.T) {
 func TestReleaseGracePeriod(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "Execute"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "Execute"}
+		})
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		start := time.Now()
-		if err := h.Release(ctx); !errors.Is(err, context.DeadlineExceeded) || reasonOf(err) != ErrOutcomeUnknown || time.Since(start) != releaseGrace {
+		if err := h.Release(ctx); !errors.Is(err, context.DeadlineExceeded) || reasonOf(err) != ErrOutcomeUnknown || time.Since(start) != session.ReleaseGrace {
 			t.Fatalf("%v after %v", err, time.Since(start))
 		}
-		f.inject(nil)
+		f.Inject(nil)
 		time.Sleep(10 * time.Second)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was not released")
 		}
 	})
@@ -133,10 +137,10 @@ func TestLostReasons(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 				h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 				synctest.Wait()
-				f.mu.Lock()
-				f.advance()
-				f.endGrant(h.GrantID(), ended, "")
-				f.mu.Unlock()
+				f.Mu.Lock()
+				f.Advance()
+				f.EndGrant(h.GrantID(), ended, "")
+				f.Mu.Unlock()
 				<-h.Lost()
 				if h.LostReason() != want {
 					t.Errorf("%v was reported as %q", ended, h.LostReason())

@@ -2,20 +2,14 @@ package holdfast
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"strings"
+	"slices"
 	"time"
 	"unicode/utf8"
 
-	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
-	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
-
-// maxWaitLimit is the longest wait that the server allows. An unlimited wait is resubmitted when it
-// expires.
-const maxWaitLimit = 24 * time.Hour
 
 // maxRequestBytes is the server's limit on the size of a request.
 const maxRequestBytes = 256 << 10
@@ -40,7 +34,7 @@ type Lock struct{ request }
 // request implements Lockable.
 type request struct {
 	c         *Client
-	claims    []Claim
+	claims    []session.Claim
 	opts      []AcquireOption
 	reentrant bool
 }
@@ -52,7 +46,7 @@ func (r *request) asRequest() *request { return r }
 // A name consists of segments separated by "/", and a lock covers all names below it. Use
 // [EscapeSegment] to embed an arbitrary string.
 func (c *Client) Lock(name string, defaults ...AcquireOption) *Lock {
-	return &Lock{request{c: c, claims: []Claim{{Name: name}}, opts: defaults}}
+	return &Lock{request{c: c, claims: []session.Claim{{Name: name, Mode: modeToProto(Exclusive)}}, opts: defaults}}
 }
 
 // ReentrantLock is like [Client.Lock], but its acquires enter the overlapping locks whose blocks enclose
@@ -80,7 +74,7 @@ func (c *Client) All(locks ...Lockable) *Lock {
 }
 
 // Claims returns a copy of the names and modes.
-func (r *request) Claims() []Claim { return append([]Claim(nil), r.claims...) }
+func (r *request) Claims() []Claim { return mapSlice(r.claims, publicClaim) }
 
 // Shared returns a copy of the lock in [Shared] mode.
 func (l *Lock) Shared() *Lock { return l.Mode(Shared) }
@@ -88,10 +82,10 @@ func (l *Lock) Shared() *Lock { return l.Mode(Shared) }
 // Mode returns a copy of the lock with all names in mode m, except those of semaphores.
 func (l *Lock) Mode(m Mode) *Lock {
 	other := *l
-	other.claims = l.Claims()
+	other.claims = slices.Clone(l.claims)
 	for i, c := range other.claims {
 		if c.Take == 0 {
-			other.claims[i].Mode = m
+			other.claims[i].Mode = modeToProto(m)
 		}
 	}
 	return &other
@@ -119,7 +113,7 @@ func (r *request) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, 
 // it returns ok == false and a nil error. Any other obstacle is an error, such as [ErrSuspended].
 func (r *request) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle, ok bool, err error) {
 	cfg := *r.config(opts)
-	cfg.waitLimit, cfg.hasLimit = 0, true
+	cfg.WaitLimit, cfg.HasLimit = 0, true
 	h, err = r.acquirePlain(ctx, &cfg)
 	if reasonOf(err) == ErrHeld {
 		return nil, false, nil
@@ -170,27 +164,13 @@ func (r *request) config(opts []AcquireOption) *acquireConfig {
 }
 
 // label returns a short description of the lock for error messages and spans.
-func (r *request) label() string { return label(r.claims) }
-
-func label(claims []Claim) string {
-	if len(claims) == 1 {
-		return claims[0].Name
-	}
-	names := make([]string, 0, len(claims))
-	for _, c := range claims {
-		names = append(names, c.Name)
-	}
-	if len(names) > 3 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), len(names)-3)
-	}
-	return strings.Join(names, ", ")
-}
+func (r *request) label() string { return session.Label(r.claims) }
 
 // acquirePlain acquires a lock that only its handle can release.
 func (r *request) acquirePlain(ctx context.Context, cfg *acquireConfig) (*Handle, error) {
 	h, err := r.acquire(ctx, cfg, false)
 	if err == nil {
-		h.detectAbandonment(cfg.lockDelay)
+		h.ref.DetectAbandonment(cfg.LockDelay, 2) // the caller of Acquire or TryAcquire
 	}
 	return h, err
 }
@@ -205,7 +185,7 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 	}
 	if d := r.c.declarationOf(ctx, cfg.parent); d != nil {
 		declared := *cfg
-		declared.declaration, cfg = d, &declared
+		declared.Declaration, cfg = d, &declared
 	}
 	if err := r.validate(cfg); err != nil {
 		return nil, err
@@ -214,12 +194,12 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 		return nil, contextError(ctx, r.label(), nil)
 	}
 	var sc scope
-	if !cfg.background {
+	if !cfg.Background {
 		sc = scopeOf(ctx, r.c)
 	}
 	start := r.c.cfg.clock.Now()
 	waited := func() time.Duration { return r.c.cfg.clock.Now() - start }
-	r.c.live.Load().expireIfDue(start)
+	r.c.live.Load().ExpireIfDue(start)
 	h, err = r.acquireInSession(ctx, requestCtx, sc, cfg, block)
 	if err == nil || sc.handle.innermostUnreleased() != nil || cfg.parent.innermostUnreleased() != nil {
 		return h, err
@@ -232,13 +212,13 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 	for {
 		if _, err = r.c.session(ctx, 0); err == nil { // first, because this counts against the wait limit
 			rest := *cfg
-			if cfg.waitLimit > 0 {
-				rest.waitLimit = max(cfg.waitLimit-waited(), time.Millisecond)
+			if cfg.WaitLimit > 0 {
+				rest.WaitLimit = max(cfg.WaitLimit-waited(), time.Millisecond)
 			}
 			h, err = r.acquireInSession(ctx, requestCtx, sc, &rest, block)
 		}
 		moved = moved || endedByMove(err)
-		waiting := moved && reasonOf(err).unavailable() && (!cfg.hasLimit || waited() < cfg.waitLimit)
+		waiting := moved && reasonOf(err).unavailable() && (!cfg.HasLimit || waited() < cfg.WaitLimit)
 		if ctx.Err() != nil || !endedByMove(err) && !waiting {
 			return h, err
 		}
@@ -247,31 +227,26 @@ func (r *request) acquire(ctx context.Context, cfg *acquireConfig, block bool) (
 
 // acquireInSession makes the acquire in the current session. requestCtx is ctx with the acquire's span.
 func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cfg *acquireConfig, block bool) (*Handle, error) {
-	alloc, h := &acquireAlloc{}, &Handle{}
-	h.acquireCtx, h.declaration = ctx, cfg.declaration
+	h := &Handle{c: r.c, acquireCtx: ctx, declaration: cfg.Declaration}
 	var start time.Time
-	if cfg.waitLimit > 0 {
+	if cfg.WaitLimit > 0 {
 		start = time.Now()
 	}
-	p, err := r.plan(ctx, sc, cfg, block, h, alloc)
+	p, err := r.plan(ctx, sc, cfg, block, h)
 	if h.group != nil {
 		defer h.run.settle(h)
 	}
 	if err != nil {
 		return nil, err
 	}
-	h.hold = p.reentered
-	if h.hold == nil {
-		cfg, err := p.owner.s.awaitPause(ctx, p.cfg, start, r.label())
+	if !p.reentered {
+		cfg, err := r.c.awaitPause(ctx, p.owner.Session(), p.cfg, start, r.label())
 		if err != nil {
 			return nil, err
 		}
-		hold, err := r.send(requestCtx, p.owner, cfg, alloc)
-		if err != nil {
-			return nil, explainSelfDeadlock(err, r.label())
+		if err := p.owner.Acquire(requestCtx, &h.ref, r.claims, &cfg.Options, traceContextOf(requestCtx)); err != nil {
+			return nil, explainSelfDeadlock(sessionError(requestCtx, err), r.label())
 		}
-		h.hold, h.isNew = hold, hold == &alloc.hold
-		hold.inherit(p.cfg.listed)
 	}
 	if h.run != nil {
 		h.run.add(h, block)
@@ -285,37 +260,6 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 	return h, nil
 }
 
-// send acquires the lock from the server.
-func (r *request) send(ctx context.Context, own *owner, cfg *acquireConfig, alloc *acquireAlloc) (*hold, error) {
-	for expiredRetries := 0; ; {
-		o := r.c.ops.get()
-		o.kind, o.owner, o.label, o.claims, o.cfg = opAcquire, own, r.label(), r.claims, cfg
-		o.wait, o.hold = serverWaitLimit(ctx, cfg), &alloc.hold
-		o.trace = traceContextOf(ctx)
-		var hold *hold
-		err := own.s.execute(ctx, o, r.c.responseTimeout(ctx, cfg))
-		if err == nil {
-			hold, err = r.c.ops.recycle(o)
-		}
-		if err == nil {
-			return hold, nil
-		}
-		switch pending := (*downgrade)(nil); {
-		case errors.As(err, &pending):
-			pending.wait(ctx, r.c.responseTimeout(ctx, cfg))
-		case errors.Is(err, errGrantExpiring):
-			expiredRetries++
-			if expiredRetries > 1 { // an orphan is released only while its owner is idle
-				clock.Sleep(ctx, transport.Backoff(expiredRetries-1))
-			}
-		case reasonOf(err).endsWaitLimit() && !cfg.hasLimit && ctx.Err() == nil:
-			// The server's 24h limit expired, but the caller set none. Queue again.
-		default:
-			return nil, err
-		}
-	}
-}
-
 // validate rejects requests that cannot be sent. The server validates everything else.
 func (r *request) validate(cfg *acquireConfig) error {
 	if len(r.claims) == 0 {
@@ -325,39 +269,39 @@ func (r *request) validate(cfg *acquireConfig) error {
 	if cfg.owner != nil && cfg.owner.c != r.c {
 		return &Error{Reason: ErrInvalidArgument, Field: "owner", Message: "owner: it was not created by this client"}
 	}
-	if cfg.parent != nil && cfg.parent.hold.s.c != r.c {
+	if cfg.parent != nil && cfg.parent.c != r.c {
 		return &Error{Reason: ErrInvalidArgument, Field: "parent", Message: "parent: it was not acquired by this client",
 			Hint: "pass its Ref to WithParentGrants"}
 	}
-	if cfg.background && (cfg.owner != nil || cfg.parent != nil || len(cfg.parents) > 0) {
+	if cfg.Background && (cfg.owner != nil || cfg.parent != nil || len(cfg.Parents) > 0) {
 		return &Error{Reason: ErrInvalidArgument, Field: "background",
 			Message: "background: InBackground cannot be combined with a parent or an owner"}
 	}
-	if len(cfg.parents) > maxParents {
+	if len(cfg.Parents) > maxParents {
 		return &Error{Reason: ErrInvalidArgument, Field: "parents", Limit: "at most 256",
-			Message: fmt.Sprintf("parents: %d grants", len(cfg.parents))}
+			Message: fmt.Sprintf("parents: %d grants", len(cfg.Parents))}
 	}
 	if err := validateClaims(r.claims); err != nil {
 		return err
 	}
-	if cfg.declaration != nil {
-		if err := validateClaims(cfg.declaration.claims); err != nil {
+	if cfg.Declaration != nil {
+		if err := validateClaims(cfg.Declaration.Claims); err != nil {
 			return err
 		}
 	}
-	if !utf8.ValidString(cfg.metadata) {
+	if !utf8.ValidString(cfg.Metadata) {
 		return invalidUTF8Error(ErrInvalidArgument, "metadata")
 	}
 	// A proxy may reject an oversized request with a retryable error. Its retries would then block
 	// all other operations.
-	if size := acquireSize(r.claims, cfg); size > maxRequestBytes {
+	if size := session.AcquireSize(r.claims, &cfg.Options); size > maxRequestBytes {
 		return &Error{Reason: ErrInvalidArgument, Field: "claims and metadata", Limit: "256 KiB",
 			Message: fmt.Sprintf("claims and metadata: %d bytes exceed the request size limit", size)}
 	}
 	return nil
 }
 
-func validateClaims(claims []Claim) error {
+func validateClaims(claims []session.Claim) error {
 	for i, c := range claims {
 		if !utf8.ValidString(c.Name) {
 			return invalidUTF8Error(ErrInvalidName, nameField(claims, i))
@@ -365,33 +309,11 @@ func validateClaims(claims []Claim) error {
 		if err := rejectAddress(claims, i); err != nil {
 			return err
 		}
-		if err := c.validatePermits(); err != nil {
+		if err := validatePermits(c); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// responseTimeout returns the client-side timeout of a request, or 0 for none. The server enforces
-// the wait limit, so without this timeout the request would hang while the cluster is unreachable.
-func (c *Client) responseTimeout(ctx context.Context, cfg *acquireConfig) time.Duration {
-	if _, ok := ctx.Deadline(); ok || !cfg.hasLimit {
-		return 0
-	}
-	return cfg.waitLimit + c.cfg.callTimeout
-}
-
-// serverWaitLimit returns the wait limit to send: the caller's, or else one that outlasts ctx by a
-// second.
-func serverWaitLimit(ctx context.Context, cfg *acquireConfig) time.Duration {
-	if cfg.hasLimit {
-		return cfg.waitLimit
-	}
-	// A request with the caller's nonce must be the same each time that it is repeated (HF-7.1).
-	if deadline, ok := ctx.Deadline(); ok && cfg.nonce == "" {
-		return min(time.Until(deadline), maxWaitLimit-time.Second) + time.Second
-	}
-	return maxWaitLimit
 }
 
 // clampInt32 saturates n, so that an out-of-range value cannot wrap around to a valid one.

@@ -86,10 +86,10 @@ func TestPanicWhileAcquiringLeaksNothing(t *testing.T) {
 					wantErr(t, h.Release(t.Context()), nil)
 				}
 				synctest.Wait()
-				waiting := f.waiting()
+				waiting := f.Waiting()
 				wantErr(t, holder.Release(t.Context()), nil)
-				if waiting != 0 || f.held() != 0 {
-					t.Errorf("granted=%t, step %d: %d waiting, %d held", granted, n, waiting, f.held())
+				if waiting != 0 || f.Held() != 0 {
+					t.Errorf("granted=%t, step %d: %d waiting, %d held", granted, n, waiting, f.Held())
 				}
 			}, WithTracerProvider(panickyProvider{tripwire: &wire}))
 		}

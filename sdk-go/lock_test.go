@@ -21,7 +21,7 @@ func TestAcquireAndRelease(t *testing.T) {
 		if err := h.Release(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was not released")
 		}
 		wantErr(t, h.Check(), ErrReleased)
@@ -54,10 +54,10 @@ func TestTryAcquire(t *testing.T) {
 func TestReentrancy(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		calls := f.count("Execute")
+		calls := f.Count("Execute")
 		inner := must[*Handle](t)(c.Lock("a").Acquire(outer.Context(), WithOwner(outer.Owner())))
 		shared := must[*Handle](t)(c.Lock("a").Shared().Acquire(inner.Context(), WithOwner(inner.Owner())))
-		if n := f.count("Execute"); n != calls {
+		if n := f.Count("Execute"); n != calls {
 			t.Fatalf("re-entering made %d calls", n-calls)
 		}
 		if inner.Token() != outer.Token() || inner.GrantID() != outer.GrantID() {
@@ -65,11 +65,11 @@ func TestReentrancy(t *testing.T) {
 		}
 		_ = outer.Release(t.Context())
 		_ = shared.Release(t.Context())
-		if f.held() != 1 || inner.Check() != nil {
+		if f.Held() != 1 || inner.Check() != nil {
 			t.Fatal("the grant ended before its last handle was released")
 		}
 		_ = inner.Release(t.Context())
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the last release did not end the grant")
 		}
 	})
@@ -87,11 +87,11 @@ func TestServerSideReentryIsReleased(t *testing.T) {
 		for _, h := range []*Handle{outer, third} {
 			_ = h.Release(t.Context())
 		}
-		if f.held() != 1 || inner.Check() != nil {
+		if f.Held() != 1 || inner.Check() != nil {
 			t.Fatal("the grant ended before its last handle was released")
 		}
 		_ = inner.Release(t.Context())
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was not released")
 		}
 	})
@@ -103,7 +103,7 @@ func TestWaitLimit(t *testing.T) {
 		defer func() { _ = h.Release(t.Context()) }()
 		go func() {
 			time.Sleep(5 * time.Second)
-			f.endWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
+			f.EndWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
 		}()
 		_, err := c.Lock("a").Acquire(t.Context(), WithWaitLimit(5*time.Second))
 		wantErr(t, err, ErrWaitLimit)
@@ -114,14 +114,14 @@ func TestWaitLimit(t *testing.T) {
 func TestWaitLimitWithoutAServer(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		start := time.Now()
 		_, err := c.Lock("a").Acquire(t.Context(), WithWaitLimit(2*time.Second))
 		wantErr(t, err, ErrUnavailable)
 		if took := time.Since(start); took > 2*time.Second+defaultCallTimeout+time.Second {
 			t.Fatalf("took %v", took)
 		}
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 	})
 }
 
@@ -143,7 +143,7 @@ func TestAll(t *testing.T) {
 func TestInvalidUTF8IsRejectedLocally(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		calls := f.count("Execute")
+		calls := f.Count("Execute")
 		const bad = "caf\xe9"
 		for _, r := range []struct {
 			name   string
@@ -192,7 +192,7 @@ func TestInvalidUTF8IsRejectedLocally(t *testing.T) {
 				t.Errorf("%s: took %v", r.name, took)
 			}
 		}
-		if n := f.count("Execute"); n != calls {
+		if n := f.Count("Execute"); n != calls {
 			t.Errorf("%d batches were sent", n-calls)
 		}
 		if err := held.Release(t.Context()); err != nil {
@@ -206,9 +206,9 @@ func TestUnlimitedWaitIsResubmitted(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		got := acquireAsync(c, "a")
 		synctest.Wait()
-		f.endWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
+		f.EndWaits(v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED)
 		synctest.Wait()
-		f.endWaits(v1.Outcome_OUTCOME_SUSPENDED)
+		f.EndWaits(v1.Outcome_OUTCOME_SUSPENDED)
 		synctest.Wait()
 		_ = h.Release(t.Context())
 		if r := <-got; r.err != nil {
@@ -222,7 +222,7 @@ func TestOversizedAcquireIsNotSent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_, err := c.Lock("a").Acquire(t.Context(), WithMetadata(strings.Repeat("x", 1<<20)))
 		wantErr(t, err, ErrInvalidArgument)
-		if n := f.count("Execute"); n != 0 {
+		if n := f.Count("Execute"); n != 0 {
 			t.Errorf("sent %d batches, want 0", n)
 		}
 	})
@@ -231,17 +231,17 @@ func TestOversizedAcquireIsNotSent(t *testing.T) {
 func TestDo(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		err := c.Lock("a").Do(t.Context(), func(ctx context.Context, h *Handle) error {
-			if f.held() != 1 || h.Check() != nil {
+			if f.Held() != 1 || h.Check() != nil {
 				t.Error("not held")
 			}
 			return nil
 		})
-		if err != nil || f.held() != 0 {
+		if err != nil || f.Held() != 0 {
 			t.Fatal(err)
 		}
 		err = c.Lock("a").Do(t.Context(), func(ctx context.Context, h *Handle) error {
 			synctest.Wait()
-			f.revoke(h.GrantID(), "")
+			f.Revoke(h.GrantID(), "")
 			<-ctx.Done()
 			return nil // Do must report the loss even though fn ignores it
 		})
@@ -252,7 +252,7 @@ func TestDo(t *testing.T) {
 // HF-11.3
 func TestDoSkipsFunctionIfLockIsLost(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.delayBatches(2 * time.Second)
+		f.DelayBatches(2 * time.Second)
 		err := c.Lock("a").Do(t.Context(), func(context.Context, *Handle) error {
 			t.Error("Do called its function")
 			return nil

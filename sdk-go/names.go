@@ -32,32 +32,3 @@ func EscapeSegment(text string) string {
 	}
 	return escaped
 }
-
-// namesOverlap reports whether a is equal to, above or below b.
-func namesOverlap(a, b string) bool {
-	if len(a) > len(b) {
-		a, b = b, a
-	}
-	return strings.HasPrefix(b, a) && (len(a) == len(b) || b[len(a)] == '/')
-}
-
-// claimsOverlap reports whether a name in a overlaps a name in b.
-func claimsOverlap(a, b []Claim) bool {
-	return anyPair(a, b, func(x, y Claim) bool { return namesOverlap(x.Name, y.Name) })
-}
-
-// mayConflict is like claimsOverlap, but ignores pairs in which both claims are shared.
-func mayConflict(a, b []Claim) bool {
-	return anyPair(a, b, func(x, y Claim) bool { return (x.Mode != Shared || y.Mode != Shared) && namesOverlap(x.Name, y.Name) })
-}
-
-func anyPair(a, b []Claim, match func(x, y Claim) bool) bool {
-	for _, x := range a {
-		for _, y := range b {
-			if match(x, y) {
-				return true
-			}
-		}
-	}
-	return false
-}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // Package fmt prints a pointer as its address, so fmt.Sprint("orders/", &id) differs between copies of the ID and
@@ -23,7 +25,7 @@ const (
 var heapProbe = sync.OnceValue(func() *[]byte { return new([]byte) })
 
 // rejectAddress returns an error if the name of claims[i] contains a formatted pointer.
-func rejectAddress(claims []Claim, i int) error {
+func rejectAddress(claims []session.Claim, i int) error {
 	name := claims[i].Name
 	if !strings.Contains(name, "0x") {
 		return nil

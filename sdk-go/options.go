@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // Option configures a Client.
@@ -138,25 +139,12 @@ func (o lockOption) applyToConvert(c *acquireConfig)  { o(c) }
 func (o lockOption) applyToRenew(c *acquireConfig)    { o(c) }
 
 type acquireConfig struct {
-	waitLimit        time.Duration
-	hasLimit         bool
-	priority         int32
-	lease            time.Duration
-	maxHold          time.Duration
-	lockDelay        time.Duration
-	minHold          time.Duration
-	notifyContention bool
-	declaration      *declaration // from the context
-	onDeadlock       DeadlockAction
-	owner            *Owner
-	parent           *Handle
-	background       bool
-	parents          []GrantRef    // from WithParentGrants, until setGrants replaces them
-	enclosing        []GrantRef    // from setGrants
-	listed           []listedGrant // from setGrants: parents and enclosing
-	metadata         string
-	nonce            string
-	detachedTTL      time.Duration
+	session.Options // Parents is from WithParentGrants, until setGrants replaces it
+
+	owner       *Owner
+	parent      *Handle
+	nonce       string
+	detachedTTL time.Duration
 }
 
 // WithWaitLimit limits the time spent in the wait queue, up to 24h. When it expires, the call
@@ -164,26 +152,26 @@ type acquireConfig struct {
 // replaces both if the service holds the request back. By default the call waits until its context is
 // done.
 func WithWaitLimit(d time.Duration) WaitOption {
-	return lockOption(func(c *acquireConfig) { c.waitLimit, c.hasLimit = d, true })
+	return lockOption(func(c *acquireConfig) { c.WaitLimit, c.HasLimit = d, true })
 }
 
 // WithPriority sets the priority in the wait queue, from -100 to 100 (default: 0). Higher
 // priorities are granted first.
 func WithPriority(p int) WaitOption {
-	return lockOption(func(c *acquireConfig) { c.priority = clampInt32(p) })
+	return lockOption(func(c *acquireConfig) { c.Priority = clampInt32(p) })
 }
 
 // WithLease makes the grant expire after d, from 100ms to 30 days, unless [Handle.Renew] is called
 // (HF-2.5). The client does not renew leases automatically. Call Renew from the work loop, so that
 // a hung worker loses the lock even though its process is alive.
 func WithLease(d time.Duration) LeaseOption {
-	return lockOption(func(c *acquireConfig) { c.lease = d })
+	return lockOption(func(c *acquireConfig) { c.Lease = d })
 }
 
 // WithMaxHold makes the grant expire after d, from 100ms to 30 days, regardless of renewals. By
 // default there is no limit.
 func WithMaxHold(d time.Duration) GrantOption {
-	return lockOption(func(c *acquireConfig) { c.maxHold = d })
+	return lockOption(func(c *acquireConfig) { c.MaxHold = d })
 }
 
 // WithMinHold keeps the lock taken until d after it was granted, up to 30 days, even if it is released
@@ -191,25 +179,25 @@ func WithMaxHold(d time.Duration) GrantOption {
 // [Lock.TryAcquire] so that a short scheduled job runs only once although its hosts' clocks differ.
 // Re-entry ignores the option.
 func WithMinHold(d time.Duration) LeaseOption {
-	return lockOption(func(c *acquireConfig) { c.minHold = d })
+	return lockOption(func(c *acquireConfig) { c.MinHold = d })
 }
 
 // WithNotifyContention signals [Handle.ReleaseRequested] when another owner waits for the lock
 // (HF-11.27). Re-entry ignores the option.
 func WithNotifyContention() AcquireOption {
-	return lockOption(func(c *acquireConfig) { c.notifyContention = true })
+	return lockOption(func(c *acquireConfig) { c.NotifyContention = true })
 }
 
 // WithLockDelay keeps the lock unavailable for d, up to 60s, if the grant ends uncleanly, for
 // example by expiry (default: 0). The delay gives the former holder time to notice the loss.
 func WithLockDelay(d time.Duration) GrantOption {
-	return lockOption(func(c *acquireConfig) { c.lockDelay = d })
+	return lockOption(func(c *acquireConfig) { c.LockDelay = d })
 }
 
 // WithDeadlockAction sets what happens if the request is chosen as a deadlock victim (default:
 // [AbortWait]).
 func WithDeadlockAction(a DeadlockAction) WaitOption {
-	return lockOption(func(c *acquireConfig) { c.onDeadlock = a })
+	return lockOption(func(c *acquireConfig) { c.OnDeadlock = deadlockActionToProto(a) })
 }
 
 // WithOwner acquires for an explicit owner, whose acquires share its locks and do not exclude each other
@@ -230,20 +218,24 @@ func WithParent(h *Handle) AcquireOption {
 // context (HF-11.5). Releasing a handle cancels its context, so use [context.WithoutCancel] to wait
 // for that release. Combined with a parent or an owner, the acquire returns [ErrInvalidArgument].
 func InBackground() AcquireOption {
-	return lockOption(func(c *acquireConfig) { c.background = true })
+	return lockOption(func(c *acquireConfig) { c.Background = true })
 }
 
 // WithParentGrants is like [WithParent] for grants that other processes hold (HF-5.4). List their
 // parents too, at most 256 in all; the server ignores those that are no longer held. The client does
 // not notice when such a parent is lost.
 func WithParentGrants(parents ...GrantRef) GrantOption {
-	return lockOption(func(c *acquireConfig) { c.parents = append(c.parents, parents...) })
+	return lockOption(func(c *acquireConfig) {
+		for _, p := range parents {
+			c.Parents = append(c.Parents, session.GrantRef(p))
+		}
+	})
 }
 
 // WithMetadata attaches up to 4 KiB of text to the request. It appears in [HolderInfo] and
 // [WaiterInfo].
 func WithMetadata(text string) GrantOption {
-	return lockOption(func(c *acquireConfig) { c.metadata = text })
+	return lockOption(func(c *acquireConfig) { c.Metadata = text })
 }
 
 // WithDetachedTTL sets how long a grant from [Client.AcquireDetached] survives without a renewal

@@ -47,7 +47,7 @@ func TestAcquireOptionsSetRequestFields(t *testing.T) {
 				want := proto.CloneOf(test.want)
 				want.Name, want.Mode = "a", v1.Mode_MODE_SHARED
 				must[*Handle](t)(c.Lock("a", WithWaitLimit(0)).Shared().Acquire(t.Context(), test.opt))
-				got := f.lastOperation().GetAcquire()
+				got := f.LastOperation().GetAcquire()
 				if got.GetRequestId() == 0 || got.GetOwner() == "" {
 					t.Errorf("request %d of owner %q", got.GetRequestId(), got.GetOwner())
 				}
@@ -60,7 +60,7 @@ func TestAcquireOptionsSetRequestFields(t *testing.T) {
 					c.Lock("a", WithWaitLimit(0), test.opt).Shared(),
 					WithNonce("n-1"), WithDetachedTTL(6*time.Second)))
 				want.Nonce, want.Ttl, want.Namespace = "n-1", seconds(6), "team-a"
-				if got := f.acquired[0]; !proto.Equal(got, want) {
+				if got := f.Acquired[0]; !proto.Equal(got, want) {
 					t.Errorf("got  %v\nwant %v", got, want)
 				}
 			}, WithNamespace("team-a"))
@@ -88,7 +88,7 @@ func TestConvertOptionsSetRequestFields(t *testing.T) {
 			if err := test.do(); err != nil {
 				t.Fatal(err)
 			}
-			got := f.lastOperation().GetConvert()
+			got := f.LastOperation().GetConvert()
 			if got.GetRequestId() == 0 {
 				t.Error("no request ID")
 			}
@@ -103,7 +103,7 @@ func TestConvertOptionsSetRequestFields(t *testing.T) {
 func TestSessionOptionsSetRequestFields(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[uint64](t)(c.SessionID(t.Context()))
-		got := f.opened[0]
+		got := f.Opened[0]
 		if got.GetNonce() == "" {
 			t.Error("no nonce")
 		}

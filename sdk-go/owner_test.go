@@ -10,9 +10,9 @@ func TestOwnerOutlivesItsSession(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		outer := must[*Handle](t)(c.Lock("outer").Acquire(t.Context()))
 		old := must[*Handle](t)(c.Lock("a").Acquire(outer.Context()))
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		<-old.Lost()
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 		lock := c.Lock("a", WithOwner(old.Owner()))
 		first, second := must[*Handle](t)(lock.Acquire(t.Context())), must[*Handle](t)(lock.Acquire(t.Context()))
 		if first.SessionID() == old.SessionID() || first.GrantID() != second.GrantID() {
@@ -34,7 +34,7 @@ func TestInheritedTokenFollowsTheLeaseOfItsParent(t *testing.T) {
 				t.Errorf("%v remain, but only %v of the parent", h.Remaining(), parent.Remaining())
 			}
 			time.Sleep(5 * time.Second)
-			if last := f.lastOperation(); h.LostReason() != LostExpired || last.GetRelease().GetGrantId() != h.GrantID() {
+			if last := f.LastOperation(); h.LostReason() != LostExpired || last.GetRelease().GetGrantId() != h.GrantID() {
 				t.Errorf("lost reason %q, last operation %v", h.LostReason(), last)
 			}
 			return nil

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // This file converts between protobuf messages and the types of this package.
@@ -21,12 +21,15 @@ var protoModes = [...]v1.Mode{
 	SharedIntentionExclusive: v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE,
 }
 
+// invalidEnumOffset is added to an invalid value, so that it is undefined in the protocol too.
+const invalidEnumOffset = 100
+
 // modeToProto maps an invalid mode to an undefined enum value, which the server rejects.
 func modeToProto(m Mode) v1.Mode {
 	if int(m) < len(protoModes) {
 		return protoModes[m]
 	}
-	return v1.Mode(100 + int32(m))
+	return v1.Mode(invalidEnumOffset + int32(m))
 }
 
 func modeFromProto(m v1.Mode) Mode {
@@ -35,84 +38,22 @@ func modeFromProto(m v1.Mode) Mode {
 			return Mode(mode)
 		}
 	}
+	if m >= invalidEnumOffset {
+		return Mode(m - invalidEnumOffset)
+	}
 	return Exclusive
 }
 
-func (b *batch) toProto() *v1.ExecuteRequest {
-	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, Operations: mapSlice(b.ops, (*op).toProto)}
+func publicClaim(c session.Claim) Claim {
+	return Claim{Name: c.Name, Mode: modeFromProto(c.Mode), Permits: c.Permits, Take: c.Take}
 }
-
-// toProto runs without the session's mutex, and o may be in two batches, so it must not modify o.
-func (o *op) toProto() *v1.Operation {
-	message := o.requestToProto()
-	if o.trace != nil {
-		message.Traceparent, message.Tracestate = o.trace.parent, o.trace.state
-	}
-	return message
-}
-
-func (o *op) requestToProto() *v1.Operation {
-	switch o.kind {
-	case opAcquire:
-		req := newAcquireRequest(o.claims, o.cfg, o.wait)
-		req.RequestId, req.Owner = o.id, o.owner.key()
-		return &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: req}}
-	case opRelease:
-		req := &v1.ReleaseRequest{GrantId: o.grant, RequestId: o.id, WaiveMinHold: o.unused}
-		return &v1.Operation{Operation: &v1.Operation_Release{Release: req}}
-	case opConvert:
-		req := proto.CloneOf(o.convert)
-		req.RequestId = o.id
-		return &v1.Operation{Operation: &v1.Operation_Convert{Convert: req}}
-	case opRenew:
-		req := &v1.RenewRequest{GrantId: o.grant, RequestId: o.id,
-			Lease: durationToProto(o.cfg.lease), MinHold: durationToProto(o.cfg.minHold)}
-		return &v1.Operation{Operation: &v1.Operation_Renew{Renew: req}}
-	case opCancel:
-		req := &v1.CancelRequest{RequestId: o.target.id}
-		return &v1.Operation{Operation: &v1.Operation_Cancel{Cancel: req}}
-	}
-	panic(fmt.Sprintf("holdfast: unknown operation kind %d", o.kind))
-}
-
-// newAcquireRequest sets the fields that batched and detached acquires have in common.
-func newAcquireRequest(claims []Claim, cfg *acquireConfig, wait time.Duration) *v1.AcquireRequest {
-	req := &v1.AcquireRequest{
-		Wait:       durationToProto(wait),
-		Priority:   cfg.priority,
-		Lease:      durationToProto(cfg.lease),
-		MaxHold:    durationToProto(cfg.maxHold),
-		LockDelay:  durationToProto(cfg.lockDelay),
-		MinHold:    durationToProto(cfg.minHold),
-		OnDeadlock: deadlockActionToProto(cfg.onDeadlock),
-		Metadata:   cfg.metadata,
-		Parents:    grantRefsToProto(cfg.parents),
-		Enclosing:  grantRefsToProto(cfg.enclosing),
-
-		NotifyContention: cfg.notifyContention,
-		Declaration:      cfg.declaration.toProto(),
-	}
-	if len(claims) == 1 { // the common case needs no nested message
-		req.Name, req.Mode = claims[0].Name, modeToProto(claims[0].Mode)
-		req.Permits, req.Take = countToProto(claims[0].Permits), countToProto(claims[0].Take)
-	} else {
-		req.Claims = mapSlice(claims, claimToProto)
-	}
-	return req
-}
-
-func claimToProto(c Claim) *v1.Claim {
-	return &v1.Claim{Name: c.Name, Mode: modeToProto(c.Mode), Permits: countToProto(c.Permits), Take: countToProto(c.Take)}
-}
-
-func countToProto(n int) uint32 { return uint32(max(0, clampInt32(n))) }
 
 func claimFromProto(c *v1.Claim) Claim {
 	return Claim{Name: c.GetName(), Mode: modeFromProto(c.GetMode()), Permits: int(c.GetPermits()), Take: int(c.GetTake())}
 }
 
 // nameField returns the field path of the name of claims[i] in an AcquireRequest.
-func nameField(claims []Claim, i int) string {
+func nameField(claims []session.Claim, i int) string {
 	if len(claims) == 1 {
 		return "name"
 	}
@@ -121,13 +62,6 @@ func nameField(claims []Claim, i int) string {
 
 func claimsFromProto(claims []*v1.Claim) []Claim { return mapSlice(claims, claimFromProto) }
 
-func grantRefsToProto(refs []GrantRef) (out []*v1.GrantRef) {
-	for _, r := range refs {
-		out = append(out, &v1.GrantRef{SessionId: r.SessionID, GrantId: r.GrantID})
-	}
-	return out
-}
-
 func deadlockActionToProto(a DeadlockAction) v1.DeadlockAction {
 	switch a {
 	case AbortWait:
@@ -135,7 +69,7 @@ func deadlockActionToProto(a DeadlockAction) v1.DeadlockAction {
 	case ReleaseOwner:
 		return v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER
 	}
-	return v1.DeadlockAction(100 + int32(a))
+	return v1.DeadlockAction(invalidEnumOffset + int32(a))
 }
 
 func endReasonFromProto(r v1.EndReason) EndReason {
@@ -143,21 +77,6 @@ func endReasonFromProto(r v1.EndReason) EndReason {
 		return ""
 	}
 	return EndReason(strings.TrimPrefix(r.String(), "END_REASON_"))
-}
-
-// lostReasonFromProto maps the server's reason for ending a grant or session to a LostReason.
-func lostReasonFromProto(r v1.EndReason) LostReason {
-	switch r {
-	case v1.EndReason_END_REASON_REVOKED, v1.EndReason_END_REASON_MOVED:
-		return LostRevoked
-	case v1.EndReason_END_REASON_DEADLOCK_VICTIM:
-		return LostVictim
-	case v1.EndReason_END_REASON_CLOSED, v1.EndReason_END_REASON_RELEASED:
-		return LostClosed
-	case v1.EndReason_END_REASON_RESTORED:
-		return LostForked
-	}
-	return LostExpired
 }
 
 func outcomeFromProto(o v1.Outcome) Reason { return Reason(strings.TrimPrefix(o.String(), "OUTCOME_")) }

@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -56,15 +57,15 @@ func withHomes(t *testing.T, homes map[string]string, test func(*testing.T, *fak
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
-		f.script = func(call fakeCall) fault {
-			if homes[call.host] == "" {
-				return fault{}
+		f.Script = func(call fakecluster.Call) fakecluster.Fault {
+			if homes[call.Host] == "" {
+				return fakecluster.Fault{}
 			}
-			return fault{err: wireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER,
-				Home: &v1.NamespaceHome{Endpoints: []string{"http://" + homes[call.host]}}})}
+			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeFailedPrecondition, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER,
+				Home: &v1.NamespaceHome{Endpoints: []string{"http://" + homes[call.Host]}}})}
 		}
 		for _, host := range []string{"west", "east", "stranger"} {
-			f.serve(host)
+			f.Serve(host)
 		}
 		c := f.client(nil, WithTrustedHosts("west", "east"))
 		defer f.stop(c)
@@ -76,9 +77,9 @@ func withHomes(t *testing.T, homes map[string]string, test func(*testing.T, *fak
 func TestRedirectLoopBacksOff(t *testing.T) {
 	withHomes(t, map[string]string{"n1": "west", "west": "east", "east": "west"}, func(t *testing.T, f *fakeCluster, c *Client) {
 		_, err := c.GetLock(t.Context(), "a")
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if calls := f.calls["GetLock"]; !errors.Is(err, ErrWrongCluster) || calls < 5 || calls > 40 {
+		f.Mu.Lock()
+		defer f.Mu.Unlock()
+		if calls := f.Calls["GetLock"]; !errors.Is(err, ErrWrongCluster) || calls < 5 || calls > 40 {
 			t.Errorf("got %v after %d calls, want WRONG_CLUSTER after 5 to 40", err, calls)
 		}
 	})
@@ -92,9 +93,9 @@ func TestLostHomeIsLookedUpAgain(t *testing.T) {
 			if _, err := c.GetLock(t.Context(), "a"); err != nil {
 				t.Fatal(err)
 			}
-			f.mu.Lock()
-			f.down["west"], homes["n1"] = true, next
-			f.mu.Unlock()
+			f.Mu.Lock()
+			f.Down["west"], homes["n1"] = true, next
+			f.Mu.Unlock()
 			if _, err := c.GetLock(t.Context(), "a"); !errors.Is(err, want) {
 				t.Errorf("next home %q: got %v, want %v", next, err, want)
 			}
@@ -111,10 +112,10 @@ func TestStatusIgnoresRedirects(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, _ = c.Admin().Status(ctx)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if f.calls["GetStatus"] == 0 || f.dials["west"] != 1 {
-			t.Errorf("calls %v, dials %v, want GetStatus at n1 only", f.calls, f.dials)
+		f.Mu.Lock()
+		defer f.Mu.Unlock()
+		if f.Calls["GetStatus"] == 0 || f.Dials["west"] != 1 {
+			t.Errorf("calls %v, dials %v, want GetStatus at n1 only", f.Calls, f.Dials)
 		}
 	})
 }
@@ -122,11 +123,11 @@ func TestStatusIgnoresRedirects(t *testing.T) {
 // HF-11.32
 func TestUntrustedLeaderOfHomeIsIgnored(t *testing.T) {
 	withHomes(t, map[string]string{"n1": "west"}, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.leader = "http://stranger"
+		f.Leader = "http://stranger"
 		_, err := c.GetLock(t.Context(), "a")
 		synctest.Wait()
-		if err != nil || f.dials["stranger"] > 0 {
-			t.Errorf("error %v, dials %v, want none to the leader", err, f.dials)
+		if err != nil || f.Dials["stranger"] > 0 {
+			t.Errorf("error %v, dials %v, want none to the leader", err, f.Dials)
 		}
 	})
 }

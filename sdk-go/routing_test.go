@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -21,14 +22,14 @@ import (
 // HF-11.7: a NOT_LEADER redirect is followed without backoff, even to an unconfigured address.
 func TestLeaderIsFollowed(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.serve("n3")
+		f.Serve("n3")
 		calls := map[string]int{}
-		f.inject(func(call fakeCall) fault {
-			calls[call.host]++
-			if call.host == "n1" && call.method != "Events" {
-				return fault{err: notLeader("http://n3")}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			calls[call.Host]++
+			if call.Host == "n1" && call.Method != "Events" {
+				return fakecluster.Fault{Err: fakecluster.NotLeader("http://n3")}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		start := time.Now()
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -44,12 +45,12 @@ func TestLeaderIsFollowed(t *testing.T) {
 
 func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.leader = "http://unreachable"
+		f.Leader = "http://unreachable"
 		for range 10 {
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
 		synctest.Wait()
-		if n := f.dialCount("unreachable"); n > 0 {
+		if n := f.DialCount("unreachable"); n > 0 {
 			t.Errorf("dialled the leader %d times, want 0", n)
 		}
 	}, WithLeaderFollowing(false))
@@ -58,12 +59,12 @@ func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
 // HF-11.7: a leader named in a successful response is followed after a probe.
 func TestLeaderHintIsFollowed(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.serve("n2")
-		f.leader = "http://n2"
+		f.Serve("n2")
+		f.Leader = "http://n2"
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		synctest.Wait()
 		calls := map[string]int{}
-		f.inject(func(call fakeCall) fault { calls[call.host]++; return fault{} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault { calls[call.Host]++; return fakecluster.Fault{} })
 		for range 10 {
 			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
 		}
@@ -77,15 +78,15 @@ func TestLeaderHintIsFollowed(t *testing.T) {
 // there.
 func TestUnreachableLeaderDoesNotDelayCalls(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.serve("n2")
-		f.leader = "http://n2"
+		f.Serve("n2")
+		f.Leader = "http://n2"
 		calls := map[string]int{}
-		f.inject(func(call fakeCall) fault {
-			if call.host != "n2" {
-				return fault{}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Host != "n2" {
+				return fakecluster.Fault{}
 			}
-			calls[call.method]++
-			return fault{hang: true}
+			calls[call.Method]++
+			return fakecluster.Fault{Hang: true}
 		})
 		for range 60 {
 			start := time.Now()
@@ -99,7 +100,7 @@ func TestUnreachableLeaderDoesNotDelayCalls(t *testing.T) {
 				t.Fatal("a probe raised the adaptive timeout")
 			}
 		}
-		f.inject(func(fakeCall) fault { return fault{} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{} })
 		if n := calls["GetLock"]; len(calls) != 1 || n < 2 || n > 6 {
 			t.Errorf("calls to the leader in a minute: %v; want only 2 to 6 probes", calls)
 		}
@@ -108,14 +109,14 @@ func TestUnreachableLeaderDoesNotDelayCalls(t *testing.T) {
 
 func TestFailedLeaderIsProbedBeforeReuse(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.serve("n2")
-		f.leader = "http://n2"
+		f.Serve("n2")
+		f.Leader = "http://n2"
 		cycle := func() { _ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context()) }
 		cycle()
 		synctest.Wait()
 		cycle()
-		f.inject(func(call fakeCall) fault {
-			return fault{hang: call.host == "n2"}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Host == "n2"}
 		})
 		late := 0
 		for range 60 {
@@ -140,18 +141,18 @@ func TestRenewalsFailOverAfterRejection(t *testing.T) {
 			c := f.client([]string{"n1", "n2"})
 			defer f.stop(c)
 			var first string
-			f.inject(func(call fakeCall) fault {
-				first = call.host
-				return fault{}
+			f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+				first = call.Host
+				return fakecluster.Fault{}
 			})
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			synctest.Wait()
-			f.inject(func(call fakeCall) fault {
-				f.leader = "http://" + first // every response names the rejecting endpoint as leader
-				if call.host == first {
-					return fault{err: connect.NewError(code, errors.New("rejected by proxy"))}
+			f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+				f.Leader = "http://" + first // every response names the rejecting endpoint as leader
+				if call.Host == first {
+					return fakecluster.Fault{Err: connect.NewError(code, errors.New("rejected by proxy"))}
 				}
-				return fault{}
+				return fakecluster.Fault{}
 			})
 			time.Sleep(defaultTTL / 2) // one renewal
 			for i := range 2 {
@@ -159,7 +160,7 @@ func TestRenewalsFailOverAfterRejection(t *testing.T) {
 			}
 			time.Sleep(2 * defaultTTL)
 			wantErr(t, h.Check(), nil)
-			f.inject(nil)
+			f.Inject(nil)
 		})
 	}
 }
@@ -173,15 +174,15 @@ func TestStreamFailsOverAfterRejection(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
 		var first string
-		f.inject(func(call fakeCall) fault {
-			first = cmp.Or(first, call.host)
-			if call.host == first {
-				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			first = cmp.Or(first, call.Host)
+			if call.Host == first {
+				return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
-		f.breakStreams()
-		f.revoke(h.GrantID(), "")
+		f.BreakStreams()
+		f.Revoke(h.GrantID(), "")
 		time.Sleep(2 * time.Second)
 		wantErr(t, h.Err(), ErrLost)
 	})
@@ -195,7 +196,9 @@ func withFrozenFirstNode(t *testing.T, test func(t *testing.T, c *Client)) {
 		c := f.client([]string{"n1", "n2"})
 		defer f.stop(c)
 		first := c.transport.Endpoints()[0].URL
-		f.inject(func(call fakeCall) fault { return fault{hang: "http://"+call.host == first} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: "http://"+call.Host == first}
+		})
 		test(t, c)
 	})
 }
@@ -254,7 +257,7 @@ func TestLongWaitAtHealthyNodeIsNotAborted(t *testing.T) {
 			defer f.stop(c)
 			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 			calls := map[string]int{}
-			f.inject(func(call fakeCall) fault { calls[call.method]++; return fault{} })
+			f.Inject(func(call fakecluster.Call) fakecluster.Fault { calls[call.Method]++; return fakecluster.Fault{} })
 			got := acquireDetachedAsync(t.Context(), c)
 			time.Sleep(time.Minute)
 			_ = h.Release(t.Context())
@@ -270,12 +273,12 @@ func TestAnotherEndpointIsTried(t *testing.T) {
 		f := newFakeCluster(t)
 		c := f.client([]string{"n1", "n2", "n3"})
 		defer f.stop(c)
-		f.setDown("n3", true)
-		f.setDown("n2", true)
+		f.SetDown("n3", true)
+		f.SetDown("n2", true)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.setDown("n2", false)
-		f.setDown("n1", true)
-		f.breakStreams()
+		f.SetDown("n2", false)
+		f.SetDown("n1", true)
+		f.BreakStreams()
 		time.Sleep(time.Minute)
 		if h.Check() != nil {
 			t.Fatal(h.Check())
@@ -286,20 +289,20 @@ func TestAnotherEndpointIsTried(t *testing.T) {
 // HF-11.7
 func TestOlderEpochIsRejected(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.epoch = 5
+		f.Epoch = 5
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.mu.Lock()
-		f.epoch = 4
-		f.mu.Unlock()
+		f.Mu.Lock()
+		f.Epoch = 4
+		f.Mu.Unlock()
 		_, ok, err := c.Lock("b").TryAcquire(t.Context())
 		if ok {
 			t.Fatal("accepted a response from an older epoch")
 		}
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrForked)
-		f.mu.Lock()
-		f.epoch = 5
-		f.mu.Unlock()
+		f.Mu.Lock()
+		f.Epoch = 5
+		f.Mu.Unlock()
 		if h.Check() != nil {
 			t.Fatal(h.Check())
 		}
@@ -309,14 +312,14 @@ func TestOlderEpochIsRejected(t *testing.T) {
 func TestForeignClusterIsRejected(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.mu.Lock()
-		f.clusterID = "c2"
-		f.mu.Unlock()
+		f.Mu.Lock()
+		f.ClusterID = "c2"
+		f.Mu.Unlock()
 		_, _, err := c.Lock("b").TryAcquire(t.Context())
 		wantErr(t, err, ErrForked)
-		f.mu.Lock()
-		f.clusterID = "c1"
-		f.mu.Unlock()
+		f.Mu.Lock()
+		f.ClusterID = "c1"
+		f.Mu.Unlock()
 	})
 }
 
@@ -325,12 +328,12 @@ func TestBreakerLimitsAttemptsAtFailingNode(t *testing.T) {
 		f := newFakeCluster(t)
 		c := f.client([]string{"n1"})
 		defer f.stop(c)
-		f.inject(func(call fakeCall) fault {
-			if call.method == "OpenSession" {
-				return fault{err: wireError(connect.CodeUnavailable, &v1.Error{
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "OpenSession" {
+				return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeUnavailable, &v1.Error{
 					Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM, Message: "no quorum"})}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -338,7 +341,7 @@ func TestBreakerLimitsAttemptsAtFailingNode(t *testing.T) {
 		wantErr(t, err, context.DeadlineExceeded)
 		wantErr(t, err, ErrUnavailable)
 		// Five failures open the breaker, which then admits one trial about every 2s.
-		if n := f.count("OpenSession"); n < 20 || n > 36 {
+		if n := f.Count("OpenSession"); n < 20 || n > 36 {
 			t.Fatalf("%d attempts in a minute", n)
 		}
 	})
@@ -349,7 +352,7 @@ func TestFailureResetsConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
 		var made atomic.Int32
-		c := f.client(nil, WithTransport(func() http.RoundTripper { made.Add(1); return f.transport() }))
+		c := f.client(nil, WithTransport(func() http.RoundTripper { made.Add(1); return f.Transport() }))
 		made.Store(0)
 		defer f.stop(c)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -357,10 +360,10 @@ func TestFailureResetsConnections(t *testing.T) {
 		if n := made.Load(); n != 0 {
 			t.Fatalf("%d pools were reset without a failure", n)
 		}
-		f.setDown("n1", true)
-		f.breakStreams()
+		f.SetDown("n1", true)
+		f.BreakStreams()
 		time.Sleep(15 * time.Second) // for a renewal to fail too
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 		time.Sleep(5 * time.Second)
 		if n := made.Load(); n < 2 || n > 12 { // two pools, each at most once a second
 			t.Fatalf("%d pools were reset, want 2 to 12", n)

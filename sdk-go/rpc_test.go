@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // withoutLookups keeps a client from resolving the names of its endpoints.
@@ -38,7 +39,7 @@ func rejection(t *testing.T, want *v1.Error) error {
 // callFailing makes a call whose attempts fail with the given errors, and returns the URL of the next one.
 func callFailing(t *testing.T, idempotent bool, failures []error, opts ...Option) (string, error) {
 	t.Helper()
-	c, err := NewRPCClient(append(opts, withoutLookups, withClock(fakeClock{time.Now()}))...)
+	c, err := NewRPCClient(append(opts, withoutLookups, withClock(fakecluster.Clock{Start: time.Now()}))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,7 @@ func callFailing(t *testing.T, idempotent bool, failures []error, opts ...Option
 // A later NO_QUORUM means "no effect" and must not hide that the first attempt may have succeeded.
 func TestCallPreservesUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := NewRPCClient(Endpoints("a", "b"), withoutLookups, withClock(fakeClock{time.Now()}))
+		c, err := NewRPCClient(Endpoints("a", "b"), withoutLookups, withClock(fakecluster.Clock{Start: time.Now()}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -59,9 +60,9 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 type runScope struct {
 	cancel context.CancelCauseFunc
 
-	mu      sync.Mutex // locked after the session's mutex
-	handles []*Handle  // unreleased handles that do not belong to a Do, oldest first
-	victim  bool       // a handle was lost to resolve a deadlock
+	mu      sync.Mutex
+	handles []*Handle // unreleased handles that do not belong to a Do, oldest first
+	victim  bool      // a handle was lost to resolve a deadlock
 	done    bool
 	group   *acquireGroup // the newest; may be nil
 }
@@ -70,16 +71,16 @@ type runScope struct {
 // so they share an owner, which lets the server detect their deadlocks (HF-11.5). Their names never overlap, so none
 // enters another's lock. The Run's mutex guards the fields.
 type acquireGroup struct {
-	owner   *owner
-	claims  map[*Handle][]Claim // of pending acquires and unreleased handles
+	owner   *session.Owner
+	claims  map[*Handle][]session.Claim // of pending acquires and unreleased handles
 	pending int
 	shared  bool // more than one acquire has joined
 }
 
 // join adds the acquire of h to a group if it can, and returns the owner to use instead of own. It also returns
-// the Run's handles, newest first. implicit is false if the acquire names an owner.
+// the Run's handles, newest first. implicit is false if the acquire names an owner, and own is then nil.
 // A Do needs a group only if the Run also has plain acquires.
-func (r *runScope) join(h *Handle, own *owner, claims []Claim, block, implicit bool) (*owner, []*Handle) {
+func (r *runScope) join(h *Handle, own *session.Owner, claims []session.Claim, block, implicit bool) (*session.Owner, []*Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.done {
@@ -91,9 +92,9 @@ func (r *runScope) join(h *Handle, own *owner, claims []Claim, block, implicit b
 	switch {
 	case !implicit:
 		return own, earlier
-	case g != nil && g.pending > 0 && g.owner.s == own.s:
+	case g != nil && g.pending > 0 && g.owner.Session() == own.Session():
 		for _, other := range g.claims {
-			if claimsOverlap(other, claims) {
+			if session.Overlap(other, claims) {
 				return own, earlier
 			}
 		}
@@ -101,7 +102,7 @@ func (r *runScope) join(h *Handle, own *owner, claims []Claim, block, implicit b
 	case block && len(earlier) == 0:
 		return own, nil
 	default:
-		g = &acquireGroup{owner: own, claims: map[*Handle][]Claim{}}
+		g = &acquireGroup{owner: own, claims: map[*Handle][]session.Claim{}}
 	}
 	g.claims[h] = claims
 	g.pending++
@@ -116,11 +117,10 @@ func (r *runScope) settle(h *Handle) {
 	defer r.mu.Unlock()
 	h.group.pending--
 	switch {
-	case h.hold == nil:
+	case h.ref.Owner() == nil:
 		delete(h.group.claims, h)
 	case h.group.shared:
-		h.standIn = &owner{}
-		h.hold.s.initOwner(h.standIn)
+		h.standIn = h.session().NewOwner()
 	}
 }
 
@@ -174,21 +174,18 @@ func (r *runScope) wasVictim(err error) bool {
 	return errors.Is(err, ErrDeadlockVictim) || errors.Is(err, ErrLost) && r.victim
 }
 
-// recordLoss remembers whether a handle of the run was lost as a deadlock victim. lost may be nil.
-func (r *runScope) recordLoss(lost *LostError) {
+// recordLoss remembers whether a handle of the run was lost as a deadlock victim. reason may be empty.
+func (r *runScope) recordLoss(reason session.LossReason) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.victim = r.victim || lost != nil && lost.Reason == LostVictim
+	r.victim = r.victim || reason == session.LostVictim
 }
 
 // add registers h, so that its loss cancels the Run. block is true for Do.
 func (r *runScope) add(h *Handle, block bool) {
-	hold := h.hold
-	hold.s.lock()
-	defer hold.s.unlock()
-	h.leaveRun = context.AfterFunc(hold.lossContextLocked(), func() {
-		r.recordLoss(hold.lost) // set before the loss context ends, and never changed
-		r.cancel(hold.lost)
+	h.leaveRun = h.ref.OnLoss(func(reason session.LossReason, err error) {
+		r.recordLoss(reason)
+		r.cancel(err)
 	})
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,10 +194,13 @@ func (r *runScope) add(h *Handle, block bool) {
 	}
 }
 
-// removeLocked undoes add when h is released.
-func (r *runScope) removeLocked(h *Handle) {
+// remove undoes add when h is released.
+func (r *runScope) remove(h *Handle) {
+	if r == nil {
+		return
+	}
 	h.leaveRun()
-	r.recordLoss(h.hold.lost)
+	r.recordLoss(h.ref.State().Lost)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if h.group != nil {

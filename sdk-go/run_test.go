@@ -29,8 +29,8 @@ func TestRunWithinRun(t *testing.T) {
 				return nil
 			})
 		})
-		if err != nil || outer != 2 || inner != 2 || f.held() != 0 {
-			t.Fatal(err, outer, inner, f.held())
+		if err != nil || outer != 2 || inner != 2 || f.Held() != 0 {
+			t.Fatal(err, outer, inner, f.Held())
 		}
 	})
 }
@@ -86,7 +86,7 @@ func TestConcurrentAcquiresOfARunShareAnOwner(t *testing.T) {
 			wantErr(t, err, ErrHeld)
 			wantErr(t, busy.Release(ctx), nil)
 			b := <-granted
-			if a.hold.owner != b.hold.owner {
+			if a.ref.Owner() != b.ref.Owner() {
 				t.Error("the acquires have different owners")
 			}
 			_, err = c.Lock("busy").Acquire(ctx, WithOwner(a.Owner()), WithWaitLimit(0))
@@ -115,8 +115,8 @@ func TestRunRetriesOnlyAfterItsHandlesAreReleased(t *testing.T) {
 			return &Error{Reason: ErrDeadlockVictim}
 		})
 		wantErr(t, err, ErrDeadlockVictim)
-		if attempts != 2 || f.held() != 1 || !strings.Contains(err.Error(), "did not release kept") {
-			t.Error(attempts, f.held(), err)
+		if attempts != 2 || f.Held() != 1 || !strings.Contains(err.Error(), "did not release kept") {
+			t.Error(attempts, f.Held(), err)
 		}
 	})
 }
@@ -130,7 +130,7 @@ func TestRunRetriesAfterLosingTheLockOfABlock(t *testing.T) {
 			return c.Lock("a").Do(ctx, func(ctx context.Context, h *Handle) error {
 				attempts++
 				if attempts == 1 {
-					f.endAsVictim(h.GrantID())
+					f.EndAsVictim(h.GrantID())
 					<-ctx.Done()
 				}
 				return nil
@@ -144,7 +144,7 @@ func TestRunEndsWhenALockIsLost(t *testing.T) {
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			h := must[*Handle](t)(c.Lock("a").Acquire(ctx))
 			synctest.Wait()
-			f.revoke(h.GrantID(), "")
+			f.Revoke(h.GrantID(), "")
 			<-ctx.Done()
 			return context.Cause(ctx)
 		})
@@ -159,15 +159,15 @@ func TestRunRetriesADeadlockVictim(t *testing.T) {
 		err := c.Run(t.Context(), func(ctx context.Context) error {
 			attempts++
 			defer must[*Handle](t)(c.Lock("a").Acquire(ctx)).Release(ctx)
-			if f.held() != 2 {
-				t.Errorf("attempt %d: %d held", attempts, f.held())
+			if f.Held() != 2 {
+				t.Errorf("attempt %d: %d held", attempts, f.Held())
 			}
 			if attempts > 2 {
 				return nil
 			}
 			go func() {
 				time.Sleep(time.Second)
-				f.endWaits(v1.Outcome_OUTCOME_DEADLOCK_VICTIM)
+				f.EndWaits(v1.Outcome_OUTCOME_DEADLOCK_VICTIM)
 			}()
 			_, err := c.Lock("busy").Acquire(ctx)
 			return err
@@ -175,7 +175,7 @@ func TestRunRetriesADeadlockVictim(t *testing.T) {
 		if err != nil || attempts != 3 {
 			t.Fatal(err, attempts)
 		}
-		if f.held() != 1 || busy.Check() != nil {
+		if f.Held() != 1 || busy.Check() != nil {
 			t.Fatal("the locks were not released")
 		}
 	})
@@ -192,7 +192,7 @@ func TestRunRetriesWhenLossPrecedesOutcome(t *testing.T) {
 			if attempts > 1 {
 				return nil
 			}
-			time.AfterFunc(time.Second, func() { f.endAsVictim(a.GrantID()) })
+			time.AfterFunc(time.Second, func() { f.EndAsVictim(a.GrantID()) })
 			_, err := c.Lock("busy").Acquire(ctx)
 			return err
 		})
@@ -206,7 +206,7 @@ func TestRunDoesNotRetryUnrelatedLoss(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("other").Acquire(t.Context()))
 		synctest.Wait()
-		f.endAsVictim(other.GrantID())
+		f.EndAsVictim(other.GrantID())
 		<-other.Lost()
 		attempts := 0
 		err := c.Run(t.Context(), func(ctx context.Context) error {
@@ -234,11 +234,11 @@ func TestDoThatOutlastsItsRunKeepsItsLock(t *testing.T) {
 			synctest.Wait()
 			return nil
 		}), nil)
-		during := f.held()
+		during := f.Held()
 		close(resume)
 		wantErr(t, <-done, context.Canceled)
-		if during != 1 || f.held() != 0 {
-			t.Error(during, f.held())
+		if during != 1 || f.Held() != 0 {
+			t.Error(during, f.Held())
 		}
 	})
 }

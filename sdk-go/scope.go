@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // This file decides the owner of an acquire, the grants that it enters (its parents), and those that
@@ -17,7 +19,8 @@ import (
 //	Lock("orders/1").Acquire(other, WithParent(job))    enters job, and gets a new token
 //	Lock("orders").Acquire(ctx, InBackground())         waits for job
 //
-// Handles are linked only within one session, so that session's mutex guards all the links.
+// The links of a handle never change once it is returned. A grant may end at any time after it is listed, and the
+// server then ignores it.
 
 // scope is the context value that records which handle and Run enclose the code.
 type scope struct {
@@ -47,34 +50,36 @@ func scopeOf(ctx context.Context, c *Client) scope {
 // nesting links an acquire to the grants directly around it. Its slices are shared, and therefore
 // never modified.
 type nesting struct {
-	blocks   []*Handle  // handles that enclose it
-	parents  []*Handle  // handles that it enters
-	external []GrantRef // grants of other clients that it enters
+	blocks   []*Handle          // handles that enclose it
+	parents  []*Handle          // handles that it enters
+	external []session.GrantRef // grants of other clients that it enters
 }
 
 // acquirePlan is the owner and the surrounding grants chosen for an acquire.
 type acquirePlan struct {
-	owner     *owner
+	owner     *session.Owner
 	cfg       *acquireConfig // lists the grants to send
-	reentered *hold          // set if the acquire re-entered a grant locally and needs no RPC
+	reentered bool           // the acquire re-entered a grant locally and needs no RPC
 }
 
 // plan chooses the owner of an acquire and the grants that it lists, and links the future handle to them.
-func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo bool,
-	h *Handle, alloc *acquireAlloc) (acquirePlan, error) {
+func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo bool, h *Handle) (acquirePlan, error) {
 	block := sc.handle.innermostUnreleased()
 	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
-	h.nesting.external = cfg.parents
+	h.ref.Nest(h.outer.reference())
+	h.nesting.external = cfg.Parents
 	waitLimit := maxTimeout
-	if cfg.hasLimit {
-		waitLimit = cfg.waitLimit
+	if cfg.HasLimit {
+		waitLimit = cfg.WaitLimit
 	}
 	s, err := r.c.sessionUnder(ctx, h.outer, waitLimit)
 	if err != nil {
 		return acquirePlan{}, err
 	}
-	p := acquirePlan{owner: &alloc.owner, cfg: cfg}
-	s.initOwner(p.owner)
+	p := acquirePlan{cfg: cfg}
+	if cfg.owner == nil {
+		p.owner = s.NewOwner()
+	}
 	if sc.c == nil && cfg.owner == nil && cfg.parent == nil {
 		return p, nil
 	}
@@ -82,11 +87,8 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 	if sc.run != nil {
 		p.owner, earlier = sc.run.join(h, p.owner, r.claims, isDo, cfg.owner == nil)
 	}
-
-	s.lock()
-	defer s.unlock()
-	if s.ended != nil {
-		return acquirePlan{}, s.ended
+	if err := s.Err(); err != nil {
+		return acquirePlan{}, publicError(err)
 	}
 	if block != nil {
 		h.nesting.blocks = []*Handle{block}
@@ -95,51 +97,53 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 		h.nesting.parents = []*Handle{cfg.parent}
 	}
 	if o := cfg.owner; o != nil {
-		p.owner = o.ownerLocked(s)
+		p.owner, err = o.in(s)
+		if err != nil {
+			return acquirePlan{}, err
+		}
 		h.nesting = nesting{slices.Concat(h.nesting.blocks, o.nesting.blocks),
-			slices.Concat(h.nesting.parents, o.nesting.parents), slices.Concat(cfg.parents, o.nesting.external)}
+			slices.Concat(h.nesting.parents, o.nesting.parents), slices.Concat(cfg.Parents, o.nesting.external)}
 	}
 	if r.reentrant {
-		h.nesting = h.nesting.enteringLocked(s, r.claims)
+		h.nesting = h.nesting.entering(s, r.claims)
 	}
-	if covering := p.owner.coveringLocked(r.claims); covering != nil && cfg.lease == 0 {
-		covering.refs++
-		p.reentered = covering
+	if p.owner.Reenter(&h.ref, r.claims, &cfg.Options) {
+		p.reentered = true
 		return p, nil
 	}
 	nested := *cfg
 	p.cfg = &nested
-	return p, nested.setGrants(h.nesting.grantsLocked(p.owner, r.claims, earlier))
+	return p, nested.setGrants(h.nesting.grants(p.owner, r.claims, earlier))
 }
 
 // sessionUnder returns the session of the enclosing handle, if there is one. Work under a lock must fail with its
 // session instead of continuing in a new one.
-func (c *Client) sessionUnder(ctx context.Context, outer *Handle, waitLimit time.Duration) (*session, error) {
+func (c *Client) sessionUnder(ctx context.Context, outer *Handle, waitLimit time.Duration) (*session.Session, error) {
 	if outer != nil {
-		return outer.hold.s, c.checkCluster(ctx)
+		return outer.session(), c.checkCluster(ctx)
 	}
 	return c.session(ctx, waitLimit)
 }
 
 // innermostUnreleased returns h, or the nearest enclosing handle if h was released. Both h and the result may be nil.
 func (h *Handle) innermostUnreleased() *Handle {
-	if h == nil {
-		return nil
-	}
-	s := h.hold.s
-	s.lock()
-	defer s.unlock()
-	for h != nil && h.released {
+	for h != nil && h.ref.State().Released {
 		h = h.outer
 	}
 	return h
 }
 
-func (h *Handle) heldLocked() bool { return !h.released && h.hold.checkLocked() == nil }
+// heldClaims returns nil if h is released or lost.
+func (h *Handle) heldClaims() []session.Claim {
+	if state := h.ref.State(); !state.Released && h.ref.Check() == nil {
+		return state.Claims
+	}
+	return nil
+}
 
 // walk returns the handles of s that n leads to, innermost first, and the external grants on the way.
 // It follows links to parents, and with blocks also those to enclosing handles.
-func (n nesting) walk(s *session, blocks bool) (handles []*Handle, external []GrantRef) {
+func (n nesting) walk(s *session.Session, blocks bool) (handles []*Handle, external []session.GrantRef) {
 	visited := map[*Handle]bool{}
 	for i := 0; ; i++ {
 		external = append(external, n.external...)
@@ -148,7 +152,7 @@ func (n nesting) walk(s *session, blocks bool) (handles []*Handle, external []Gr
 			next = slices.Concat(n.blocks, n.parents)
 		}
 		for _, h := range next {
-			if h.hold.s == s && !visited[h] {
+			if h.session() == s && !visited[h] {
 				visited[h] = true
 				handles = append(handles, h)
 			}
@@ -160,29 +164,31 @@ func (n nesting) walk(s *session, blocks bool) (handles []*Handle, external []Gr
 	}
 }
 
-// enteringLocked returns n for a reentrant lock, which enters the surrounding grants that overlap its
+// entering returns n for a reentrant lock, which enters the surrounding grants that overlap its
 // claims. The names of external grants are unknown, so it enters them all.
-func (n nesting) enteringLocked(s *session, claims []Claim) nesting {
+func (n nesting) entering(s *session.Session, claims []session.Claim) nesting {
 	handles, external := n.walk(s, true)
-	handles = slices.DeleteFunc(handles, func(h *Handle) bool { return !h.heldLocked() || !claimsOverlap(h.hold.claims, claims) })
-	slices.SortFunc(external, GrantRef.compare)
+	handles = slices.DeleteFunc(handles, func(h *Handle) bool { return !session.Overlap(h.heldClaims(), claims) })
+	slices.SortFunc(external, func(a, b session.GrantRef) int {
+		return cmp.Or(cmp.Compare(a.GrantID, b.GrantID), cmp.Compare(a.SessionID, b.SessionID))
+	})
 	return nesting{n.blocks, slices.Concat(n.parents, handles), slices.Compact(external)}
 }
 
 // listedGrant is a parent or an enclosing grant of a request.
 type listedGrant struct {
-	ref      GrantRef
-	hold     *hold // nil for an external grant
+	ref      session.GrantRef
+	local    *session.Reference // nil for an external grant
 	entered  bool
 	overlaps bool
 }
 
-// grantsLocked lists the held grants around an acquire, except those of its owner. Those that overlap
+// grants lists the held grants around an acquire, except those of its owner. Those that overlap
 // the claims come first, then external ones, and then the rest, innermost first.
-func (n nesting) grantsLocked(own *owner, claims []Claim, earlier []*Handle) []listedGrant {
+func (n nesting) grants(own *session.Owner, claims []session.Claim, earlier []*Handle) []listedGrant {
 	var overlapping, external, others []listedGrant
-	listed := map[GrantRef]bool{}
-	add := func(handles []*Handle, refs []GrantRef, entered bool) {
+	listed := map[session.GrantRef]bool{}
+	add := func(handles []*Handle, refs []session.GrantRef, entered bool) {
 		for _, ref := range refs {
 			if !listed[ref] {
 				listed[ref] = true
@@ -190,10 +196,15 @@ func (n nesting) grantsLocked(own *owner, claims []Claim, earlier []*Handle) []l
 			}
 		}
 		for _, h := range handles {
-			g := listedGrant{GrantRef{GrantID: h.hold.id}, h.hold, entered, claimsOverlap(h.hold.claims, claims)}
-			if h.hold.owner == own || listed[g.ref] || !h.heldLocked() {
+			g := listedGrant{ref: session.GrantRef{GrantID: h.GrantID()}, local: &h.ref, entered: entered}
+			if h.ref.Owner() == own || listed[g.ref] {
 				continue
 			}
+			held := h.heldClaims()
+			if held == nil {
+				continue
+			}
+			g.overlaps = session.Overlap(held, claims)
 			listed[g.ref] = true
 			if g.overlaps {
 				overlapping = append(overlapping, g)
@@ -202,12 +213,14 @@ func (n nesting) grantsLocked(own *owner, claims []Claim, earlier []*Handle) []l
 			}
 		}
 	}
-	handles, refs := n.walk(own.s, false)
+	handles, refs := n.walk(own.Session(), false)
 	add(handles, refs, true)
-	handles, refs = n.walk(own.s, true)
+	handles, refs = n.walk(own.Session(), true)
 	add(handles, refs, false)
 	// An earlier handle of the Run may belong to another goroutine by now, so the request must be able to wait for it.
-	add(slices.DeleteFunc(earlier, func(h *Handle) bool { return h.hold.s != own.s || mayConflict(h.hold.claims, claims) }), nil, false)
+	add(slices.DeleteFunc(earlier, func(h *Handle) bool {
+		return h.session() != own.Session() || session.MayConflict(h.ref.State().Claims, claims)
+	}), nil, false)
 	return slices.Concat(overlapping, external, others)
 }
 
@@ -218,12 +231,16 @@ func (c *acquireConfig) setGrants(grants []listedGrant) error {
 		return &Error{Reason: ErrInvalidArgument, Field: "parents", Limit: "at most 256",
 			Message: fmt.Sprintf("parents: more than %d enclosing locks overlap the request", maxParents)}
 	}
-	c.listed, c.parents = grants[:min(len(grants), maxParents)], nil
-	for _, g := range c.listed {
+	grants = grants[:min(len(grants), maxParents)]
+	c.Parents, c.Around = nil, make([]*session.Reference, 0, len(grants))
+	for _, g := range grants {
+		if g.local != nil {
+			c.Around = append(c.Around, g.local)
+		}
 		if g.entered {
-			c.parents = append(c.parents, g.ref)
+			c.Parents = append(c.Parents, g.ref)
 		} else {
-			c.enclosing = append(c.enclosing, g.ref)
+			c.Enclosing = append(c.Enclosing, g.ref)
 		}
 	}
 	return nil
@@ -240,36 +257,4 @@ func explainSelfDeadlock(err error, label string) error {
 	explained.Hint = "to enter the enclosing lock, use Client.ReentrantLock or WithParent; " +
 		"to wait for it in another goroutine, use InBackground and context.WithoutCancel"
 	return &explained
-}
-
-// inherit ties the hold to the parents whose token it shares, so that it is lost with them.
-func (h *hold) inherit(grants []listedGrant) {
-	if len(grants) == 0 {
-		return
-	}
-	h.s.lock()
-	defer h.s.unlock()
-	for _, g := range grants {
-		parent := g.hold
-		if parent == nil || parent.token != h.token || h.lost != nil || parent.inheritors[h] {
-			continue
-		}
-		if parent.lost != nil {
-			h.inheritLossLocked(parent)
-			return
-		}
-		if parent.inheritors == nil {
-			parent.inheritors = map[*hold]bool{}
-		}
-		parent.inheritors[h] = true
-		h.inheritedFrom = append(h.inheritedFrom, parent)
-	}
-}
-
-// inheritLossLocked marks the hold as lost with a parent, and releases its grant, which the server would otherwise keep.
-func (h *hold) inheritLossLocked(parent *hold) {
-	h.markLostLocked(parent.lost.Reason, parent.lost.Detail)
-	if h.s.ended == nil {
-		h.s.releasePendingLocked(h.owner, h.id, h.name)
-	}
 }

@@ -161,8 +161,8 @@ func TestContextNeverGrantsEntry(t *testing.T) {
 				s, tasks := &criticalSection{t: t}, &sync.WaitGroup{}
 				wantErr(t, test.run(t, c, s, tasks), nil)
 				tasks.Wait()
-				if s.runs != test.runs || f.held() != 0 {
-					t.Errorf("%d runs, want %d; %d locks are held", s.runs, test.runs, f.held())
+				if s.runs != test.runs || f.Held() != 0 {
+					t.Errorf("%d runs, want %d; %d locks are held", s.runs, test.runs, f.Held())
 				}
 			})
 		})
@@ -173,7 +173,7 @@ func TestContextNeverGrantsEntry(t *testing.T) {
 // be open, or the verification of a grant could follow the acquire.
 func wantListed(t *testing.T, f *fakeCluster, parents, enclosing []*Handle) {
 	t.Helper()
-	req := f.lastOperation().GetAcquire()
+	req := f.LastOperation().GetAcquire()
 	got := [2][]int64{mapSlice(req.GetParents(), (*v1.GrantRef).GetGrantId), mapSlice(req.GetEnclosing(), (*v1.GrantRef).GetGrantId)}
 	want := [2][]int64{mapSlice(parents, (*Handle).GrantID), mapSlice(enclosing, (*Handle).GrantID)}
 	if !slices.Equal(got[0], want[0]) || !slices.Equal(got[1], want[1]) {

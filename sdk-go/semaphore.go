@@ -1,6 +1,11 @@
 package holdfast
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
+)
 
 // PolicyPermits, passed to [Client.Semaphore], selects the number of permits that the cluster's lock
 // policy sets for the name.
@@ -18,20 +23,20 @@ type Semaphore struct{ request }
 // current users of the name, or the policy, specify another total. An exclusive [Client.Lock] on the
 // name excludes all holders.
 func (c *Client) Semaphore(name string, permits int, defaults ...AcquireOption) *Semaphore {
-	return &Semaphore{request{c: c, claims: []Claim{{Name: name, Mode: IntentionExclusive, Permits: permits, Take: 1}}, opts: defaults}}
+	return &Semaphore{request{c: c, claims: []session.Claim{{Name: name, Mode: modeToProto(IntentionExclusive), Permits: permits, Take: 1}}, opts: defaults}}
 }
 
 // Take returns a copy of the semaphore that takes n permits, all at once. An acquire returns
 // [ErrInvalidArgument] unless n is between 1 and the total number of permits.
 func (s *Semaphore) Take(n int) *Semaphore {
 	other := *s
-	other.claims = s.Claims()
+	other.claims = slices.Clone(s.claims)
 	other.claims[0].Take = cmp.Or(n, -1) // 0 would turn the claim into an ordinary lock
 	return &other
 }
 
 // validatePermits rejects counts that cannot be encoded. The server checks the upper limits.
-func (c Claim) validatePermits() error {
+func validatePermits(c session.Claim) error {
 	if c.Permits >= 0 && c.Take >= 0 {
 		return nil
 	}

@@ -3,7 +3,9 @@ package holdfast
 import (
 	"context"
 	"runtime"
+	"runtime/metrics"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -15,20 +17,18 @@ func dropped(h *Handle, err error) *Handle {
 	return h
 }
 
-// awaitWarnings collects garbage until n warnings name this file. Virtual time passes only once they are due.
-func (b *logBuffer) awaitWarnings(t *testing.T, c *Client, n int) {
+// awaitWarnings collects garbage and expects n warnings that name this file. Virtual time passes only afterwards.
+func (b *logBuffer) awaitWarnings(t *testing.T, n int) {
 	t.Helper()
-	collected := &c.live.Load().collected
-	for i, found := 0, 0; found < n; i++ {
-		if i == 1000 {
-			t.Fatalf("%d handles were collected, want %d", found, n)
-		}
+	for range 10 { // a cleanup or a goroutine that is ending may refer to a handle for another cycle
+		synctest.Wait()
 		runtime.GC()
-		collected.mu.Lock()
-		found = len(collected.handles)
-		collected.mu.Unlock()
+		cleanups := []metrics.Sample{{Name: "/gc/cleanups/queued:cleanups"}, {Name: "/gc/cleanups/executed:cleanups"}}
+		for metrics.Read(cleanups); cleanups[1].Value.Uint64() < cleanups[0].Value.Uint64(); metrics.Read(cleanups) {
+			runtime.Gosched()
+		}
 	}
-	time.Sleep(2 * maxCheckInterval)
+	time.Sleep(2 * time.Second) // the session looks for collected handles every second
 	if got := len(b.matching("session_abandoned_test.go:")); got != n {
 		t.Fatalf("got %d warnings with the place of the acquire, want %d: %q", got, n, b.matching(""))
 	}
@@ -48,14 +48,14 @@ func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
 			_, _, err := c.Lock("in a run").TryAcquire(ctx)
 			return err
 		}), nil)
-		log.awaitWarnings(t, c, 4)
+		log.awaitWarnings(t, 4)
 
 		for _, step := range []struct {
 			after time.Duration
 			held  int
 		}{{defaultTTL - 5*time.Second, 7}, {5 * time.Second, 4}, {time.Minute, 3}} {
 			time.Sleep(step.after)
-			if got := f.held(); got != step.held {
+			if got := f.Held(); got != step.held {
 				t.Fatalf("%d locks are held, want %d", got, step.held)
 			}
 		}
@@ -70,11 +70,11 @@ func TestCollectedHandleDoesNotDelayClose(t *testing.T) {
 	var log logBuffer
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		dropped(c.Lock("a").Acquire(t.Context()))
-		log.awaitWarnings(t, c, 1)
+		log.awaitWarnings(t, 1)
 		start := time.Now()
 		wantErr(t, c.Close(t.Context()), nil)
-		if took := time.Since(start); took > time.Second || f.held() != 1 {
-			t.Errorf("Close took %v and left %d locks, want no wait and a lock that expires", took, f.held())
+		if took := time.Since(start); took > time.Second || f.Held() != 1 {
+			t.Errorf("Close took %v and left %d locks, want no wait and a lock that expires", took, f.Held())
 		}
 	}, log.option())
 }

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -23,15 +23,15 @@ func TestConcurrentCallsAreBatched(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
 		inFlight, peak := 0, 0
-		f.inject(func(call fakeCall) fault {
-			if call.method != "Execute" {
-				return fault{}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method != "Execute" {
+				return fakecluster.Fault{}
 			}
 			inFlight++
 			peak = max(peak, inFlight)
-			return fault{responseDelay: 10 * time.Millisecond, onResponse: func() { inFlight-- }}
+			return fakecluster.Fault{ResponseDelay: 10 * time.Millisecond, OnResponse: func() { inFlight-- }}
 		})
-		before := f.count("Execute")
+		before := f.Count("Execute")
 		var wg sync.WaitGroup
 		for i := range 2000 {
 			wg.Go(func() {
@@ -44,14 +44,14 @@ func TestConcurrentCallsAreBatched(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if n := f.count("Execute") - before; n > 40 {
+		if n := f.Count("Execute") - before; n > 40 {
 			t.Errorf("4000 operations took %d calls", n)
 		}
 		if peak > transport.MaxBatchesInFlight {
 			t.Errorf("%d batches in flight", peak)
 		}
-		f.checkWindow()
-		if f.held() != 0 {
+		f.CheckWindow(1024)
+		if f.Held() != 0 {
 			t.Fatal("the grant was not released")
 		}
 	})
@@ -61,7 +61,9 @@ func TestConcurrentCallsAreBatched(t *testing.T) {
 func TestBadRequestFailsAlone(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		f.inject(func(fakeCall) fault { return fault{responseDelay: 10 * time.Millisecond} })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{ResponseDelay: 10 * time.Millisecond}
+		})
 		var wg sync.WaitGroup
 		errs := make([]error, 20)
 		for i := range errs {
@@ -88,98 +90,24 @@ func TestBadRequestFailsAlone(t *testing.T) {
 	})
 }
 
-// HF-11.6: a second batch is sent only if enough operations are queued or the first batch is slow.
-func TestSecondBatchIsSentWhenLargeOrFirstIsSlow(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		rtt := 10 * time.Millisecond
-		f.inject(func(call fakeCall) fault { return fault{responseDelay: rtt} })
-		for range 40 { // let the round-trip estimate converge
-			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		}
-		start, first := time.Now(), f.count("Execute")+1
-		var wg sync.WaitGroup
-		acquire := func(n int) time.Duration {
-			wg.Go(func() {
-				if _, err := c.Lock(itemName(n)).Acquire(t.Context()); err != nil {
-					t.Error(err)
-				}
-			})
-			synctest.Wait()
-			return time.Since(start)
-		}
-		acquire(0)
-		time.Sleep(rtt / 2)
-		for i := range minSecondBatchOps - 1 {
-			acquire(1 + i)
-		}
-		if n := f.count("Execute"); n != first {
-			t.Errorf("%d calls for less than %d operations", n-first, minSecondBatchOps)
-		}
-		acquire(minSecondBatchOps)
-		if n := f.count("Execute"); n != first+1 {
-			t.Errorf("%d calls for %d operations", n-first, minSecondBatchOps)
-		}
-		wg.Wait()
-		if took := time.Since(start); took != rtt*3/2 {
-			t.Errorf("took %v", took)
-		}
-
-		stuck := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault {
-			return fault{hang: call.method == "Execute" && call.n == stuck, responseDelay: rtt}
-		})
-		go func() { _, _ = c.Lock("stuck").Acquire(t.Context()) }()
-		synctest.Wait()
-		start = time.Now()
-		h := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
-		if took := time.Since(start); took < 2*rtt || took > 4*rtt {
-			t.Errorf("an acquire behind a slow batch took %v", took)
-		}
-		_ = h.Release(t.Context())
-	})
-}
-
 // HF-7.1, HF-11.7: a request whose response is lost is retried with the same ID.
 func TestLostResponseDoesNotGrantTwice(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault { return fault{dropResponse: call.method == "Execute" && call.n <= 3} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{DropResponse: call.Method == "Execute" && call.N <= 3}
+		})
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		if f.held() != 1 || h.Token() != 1<<48+1 {
-			t.Fatalf("%d grants, token %d", f.held(), h.Token())
+		if f.Held() != 1 || h.Token() != 1<<48+1 {
+			t.Fatalf("%d grants, token %d", f.Held(), h.Token())
 		}
-		f.inject(func(call fakeCall) fault { return fault{dropResponse: call.method == "Execute" && call.n%2 == 0} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{DropResponse: call.Method == "Execute" && call.N%2 == 0}
+		})
 		if err := h.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was not released")
-		}
-	})
-}
-
-// An operation that escapes validation but cannot be encoded does not fail the rest of its batch.
-func TestUnencodableOperationFailsAlone(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		held := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		s := held.hold.s
-		acquire := func(name string) *op {
-			return &op{kind: opAcquire, owner: c.NewOwner().ownerLocked(s), claims: []Claim{{Name: name}}, cfg: &noOptions, hold: &hold{}}
-		}
-		bad, good := acquire("caf\xe9"), acquire("b")
-		s.lock()
-		err := errors.Join(s.submitLocked(bad, time.Minute), s.submitLocked(good, time.Minute))
-		s.unlock()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, o := range []*op{bad, good} {
-			if err := s.wait(t.Context(), nil, o); err != nil {
-				t.Fatal(err)
-			}
-		}
-		wantErr(t, bad.err, ErrInvalidArgument)
-		if good.err != nil {
-			t.Error(good.err)
 		}
 	})
 }
@@ -188,16 +116,16 @@ func TestUnencodableOperationFailsAlone(t *testing.T) {
 func TestReleaseIsRetriedAfterProxyRejection(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" {
-				return fault{err: connect.NewError(connect.CodeNotFound, errors.New("no route"))}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" {
+				return fakecluster.Fault{Err: connect.NewError(connect.CodeNotFound, errors.New("no route"))}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
-		time.AfterFunc(time.Minute, func() { f.inject(func(fakeCall) fault { return fault{} }) })
+		time.AfterFunc(time.Minute, func() { f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{} }) })
 		wantErr(t, h.Release(t.Context()), context.DeadlineExceeded)
 		time.Sleep(2 * time.Minute)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Error("the grant was leaked")
 		}
 	})
@@ -207,86 +135,25 @@ func TestReleaseIsRetriedAfterProxyRejection(t *testing.T) {
 func TestRejectionAfterLostResponseCancelsAcquire(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		first := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault {
+		first := f.Count("Execute") + 1
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 			switch {
-			case call.method != "Execute":
-				return fault{}
-			case call.n == first:
-				return fault{dropResponse: true}
+			case call.Method != "Execute":
+				return fakecluster.Fault{}
+			case call.N == first:
+				return fakecluster.Fault{DropResponse: true}
 			}
-			return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
+			return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
 		})
-		time.AfterFunc(time.Minute, func() { f.inject(func(fakeCall) fault { return fault{} }) })
+		time.AfterFunc(time.Minute, func() { f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{} }) })
 		_, err := c.Lock("a").Acquire(t.Context())
 		wantErr(t, err, ErrPermissionDenied)
-		if f.held() != 1 {
+		if f.Held() != 1 {
 			t.Fatal("setup: the server must have granted the lock")
 		}
 		time.Sleep(5 * time.Minute)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Error("the grant was leaked")
-		}
-	})
-}
-
-func TestRejectedResendCancelsWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFakeCluster(t)
-		one, two := f.client(nil), f.client(nil)
-		defer f.stop(one, two)
-		a := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
-		b := must[*Handle](t)(two.Lock("b").Acquire(t.Context()))
-		rejected := make(chan error)
-		go func() {
-			_, err := two.Lock("a").Acquire(t.Context())
-			rejected <- err
-		}()
-		time.Sleep(time.Second)
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" {
-				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
-			}
-			return fault{}
-		})
-		time.AfterFunc(time.Minute, func() { f.inject(func(fakeCall) fault { return fault{} }) })
-		s := b.hold.s
-		s.pollWaits()
-		wantErr(t, <-rejected, ErrPermissionDenied)
-		time.Sleep(5 * time.Minute)
-		_ = a.Release(t.Context())
-		time.Sleep(time.Minute)
-		if f.held() != 1 {
-			t.Errorf("%d grants, want 1", f.held())
-		}
-	})
-}
-
-// HF-7.2: request IDs stay within 512 of the oldest one without a response.
-func TestRequestIDWindow(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		stuck := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "Execute" && call.n == stuck} })
-		var wg sync.WaitGroup
-		for i := range 2000 {
-			wg.Go(func() { _, _ = c.Lock(itemName(i)).Acquire(t.Context()) })
-			if i == 0 {
-				synctest.Wait() // the hanging batch contains only this operation
-			}
-		}
-		time.Sleep(time.Second) // less than the attempt timeout
-		s := c.current.s
-		s.mu.Lock()
-		oldest := s.awaitingResponse.first.id
-		s.mu.Unlock()
-		if maxID := f.maxRequestID(); maxID != oldest+requestIDWindow-1 {
-			t.Errorf("highest ID = %d while %d had no response", maxID, oldest)
-		}
-		wg.Wait()
-		f.checkWindow()
-		if f.held() != 2000 {
-			t.Errorf("%d held", f.held())
 		}
 	})
 }

@@ -6,25 +6,26 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // An upgrade must not be skipped because of a mode that is being rolled back.
 func TestUpgradeDuringRollback(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		f.delayBatches(2 * time.Second)
+		f.DelayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
 		time.Sleep(1500 * time.Millisecond)
-		if h.Claims()[0].Mode != Exclusive || f.mode(h.GrantID()) != v1.Mode_MODE_SHARED {
+		if h.Claims()[0].Mode != Exclusive || f.Mode(h.GrantID()) != v1.Mode_MODE_SHARED {
 			t.Fatal("setup: the rollback must be in flight")
 		}
 		if err := h.Upgrade(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if got := f.mode(h.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
+		if got := f.Mode(h.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("mode at the server = %v", got)
 		}
 	})
@@ -34,27 +35,27 @@ func TestUpgradeDuringRollback(t *testing.T) {
 func TestAcquireDuringRollback(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		rollback := f.count("Execute") + 3 // after the upgrade and its cancel
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" && call.n == rollback {
-				return fault{requestDelay: 2 * time.Second}
+		rollback := f.Count("Execute") + 3 // after the upgrade and its cancel
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" && call.N == rollback {
+				return fakecluster.Fault{RequestDelay: 2 * time.Second}
 			}
-			return fault{responseDelay: time.Second}
+			return fakecluster.Fault{ResponseDelay: time.Second}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
 		wantErr(t, h.Upgrade(ctx), context.DeadlineExceeded)
 		time.Sleep(time.Second)
-		if f.count("Execute") != rollback || f.mode(h.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
+		if f.Count("Execute") != rollback || f.Mode(h.GrantID()) != v1.Mode_MODE_EXCLUSIVE {
 			t.Fatal("setup: the rollback must be in flight")
 		}
 		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
 		time.Sleep(10 * time.Second)
-		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
+		if got := f.Mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("mode at the server = %v", got)
 		}
 		_, _ = inner.Release(t.Context()), h.Release(t.Context())
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Error("a re-entry was not released")
 		}
 	})
@@ -65,12 +66,12 @@ func TestReleaseDuringRollback(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context(), WithOwner(other.Owner())))
-		rollback := f.count("Execute") + 3 // after the upgrade and its cancel
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" && call.n == rollback {
-				return fault{requestDelay: 2 * time.Second}
+		rollback := f.Count("Execute") + 3 // after the upgrade and its cancel
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" && call.N == rollback {
+				return fakecluster.Fault{RequestDelay: 2 * time.Second}
 			}
-			return fault{responseDelay: time.Second}
+			return fakecluster.Fault{ResponseDelay: time.Second}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 		defer cancel()
@@ -79,7 +80,7 @@ func TestReleaseDuringRollback(t *testing.T) {
 		go func() { _ = h.Release(t.Context()) }()
 		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(other.Owner())))
 		time.Sleep(10 * time.Second)
-		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
+		if got := f.Mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("mode at the server = %v", got)
 		}
 	})
@@ -88,12 +89,12 @@ func TestReleaseDuringRollback(t *testing.T) {
 func TestReenteredUpgradeIsNotRolledBack(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Shared().Acquire(t.Context()))
-		upgrade := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" && call.n == upgrade {
-				return fault{responseDelay: 5 * time.Second}
+		upgrade := f.Count("Execute") + 1
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" && call.N == upgrade {
+				return fakecluster.Fault{ResponseDelay: 5 * time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -103,44 +104,8 @@ func TestReenteredUpgradeIsNotRolledBack(t *testing.T) {
 		inner := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithOwner(h.Owner())))
 		wantErr(t, <-errs, context.DeadlineExceeded)
 		time.Sleep(20 * time.Second)
-		if got := f.mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
+		if got := f.Mode(inner.GrantID()); got != v1.Mode_MODE_EXCLUSIVE {
 			t.Errorf("mode at the server = %v", got)
-		}
-	})
-}
-
-func TestConversionDirection(t *testing.T) {
-	for _, c := range []struct {
-		from, to             Mode
-		downgrades, upgrades bool
-	}{
-		{Exclusive, Shared, true, false},
-		{Shared, Exclusive, false, true},
-		{Shared, Shared, false, false},
-		{Shared, IntentionExclusive, true, true},
-	} {
-		o := convertOp(&hold{}, "a", c.to, false, acquireConfig{}, 0)
-		o.oldMode = c.from
-		if o.downgrades() != c.downgrades || o.upgrades() != c.upgrades {
-			t.Errorf("%s to %s: downgrades = %v, upgrades = %v", c.from, c.to, o.downgrades(), o.upgrades())
-		}
-	}
-}
-
-// A second beginDowngradeLocked must not replace the downgrade that callers are waiting for.
-func TestBeginDowngradeIsIdempotent(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		s := h.hold.s
-		s.lock()
-		defer s.unlock()
-		s.beginDowngradeLocked(h.hold.id)
-		waitedFor := s.downgrades[h.hold.id]
-		s.beginDowngradeLocked(h.hold.id)
-		undo := convertOp(h.hold, "a", Shared, false, acquireConfig{}, 0)
-		s.endDowngradeLocked(undo)
-		if !isClosed(waitedFor.done) {
-			t.Error("the first downgrade never completed")
 		}
 	})
 }

@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -11,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -20,13 +20,13 @@ func TestEventDeliversGrant(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		got := acquireAsync(c, "a")
 		synctest.Wait()
-		calls := f.count("Execute")
+		calls := f.Count("Execute")
 		_ = h.Release(t.Context())
 		r := <-got
 		if r.err != nil || r.h.Token() <= h.Token() {
 			t.Fatalf("%v", r.err)
 		}
-		if n := f.count("Execute"); n != calls+1 {
+		if n := f.Count("Execute"); n != calls+1 {
 			t.Fatalf("%d batches, want only the release", n-calls)
 		}
 	})
@@ -38,11 +38,11 @@ func TestBrokenStreamIsResumed(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		got := acquireAsync(c, "a")
 		synctest.Wait()
-		f.setDown("n1", true)
-		f.breakStreams()
+		f.SetDown("n1", true)
+		f.BreakStreams()
 		time.Sleep(500 * time.Millisecond)
-		f.releaseAtServer(h.GrantID())
-		f.setDown("n1", false)
+		f.ReleaseAtServer(h.GrantID())
+		f.SetDown("n1", false)
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
 		}
@@ -56,13 +56,13 @@ func TestResyncAfterCompaction(t *testing.T) {
 		other := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		got := acquireAsync(c, "a")
 		synctest.Wait()
-		f.setDown("n1", true)
-		f.compact()
-		f.breakStreams()
+		f.SetDown("n1", true)
+		f.Compact()
+		f.BreakStreams()
 		time.Sleep(500 * time.Millisecond)
-		f.releaseAtServer(h.GrantID())
-		f.revoke(other.GrantID(), "")
-		f.setDown("n1", false)
+		f.ReleaseAtServer(h.GrantID())
+		f.Revoke(other.GrantID(), "")
+		f.SetDown("n1", false)
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
 		}
@@ -77,11 +77,13 @@ func TestStreamThatNeverOpensIsReplaced(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "Events" && call.n == 2} })
-		f.breakStreams()
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "Events" && call.N == 2}
+		})
+		f.BreakStreams()
 		got := acquireAsync(c, "a")
 		time.Sleep(time.Second)
-		f.releaseAtServer(h.GrantID())
+		f.ReleaseAtServer(h.GrantID())
 		start := time.Now()
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
@@ -94,18 +96,18 @@ func TestStreamThatNeverOpensIsReplaced(t *testing.T) {
 
 // recordStreamHosts injects script, and returns a function that lists the hosts of all later Events
 // calls.
-func recordStreamHosts(f *fakeCluster, script func(fakeCall) fault) func() []string {
+func recordStreamHosts(f *fakeCluster, script func(fakecluster.Call) fakecluster.Fault) func() []string {
 	var hosts []string
 	synctest.Wait()
-	f.inject(func(call fakeCall) fault {
-		if call.method == "Events" {
-			hosts = append(hosts, call.host)
+	f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+		if call.Method == "Events" {
+			hosts = append(hosts, call.Host)
 		}
 		return script(call)
 	})
 	return func() []string {
-		f.mu.Lock()
-		defer f.mu.Unlock()
+		f.Mu.Lock()
+		defer f.Mu.Unlock()
 		return slices.Clone(hosts)
 	}
 }
@@ -125,16 +127,16 @@ func TestEventsFollowTheLeader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFakeCluster(t, func(t *testing.T, f *fakeCluster, client *Client) {
-				f.serve("n2")
+				f.Serve("n2")
 				_ = must[*Handle](t)(client.Lock("held").Acquire(t.Context()))
 				if !c.noWait {
 					acquireAsync(client, "held")
 				}
-				hosts := recordStreamHosts(f, func(fakeCall) fault { return fault{} })
+				hosts := recordStreamHosts(f, func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{} })
 				for _, leader := range c.leaders {
-					f.mu.Lock()
-					f.leader = "http://" + leader
-					f.mu.Unlock()
+					f.Mu.Lock()
+					f.Leader = "http://" + leader
+					f.Mu.Unlock()
 					_ = must[*Handle](t)(client.Lock("a").Acquire(t.Context())).Release(t.Context())
 					time.Sleep(time.Second)
 				}
@@ -153,7 +155,7 @@ func TestStreamLeavesFrozenNode(t *testing.T) {
 		c := f.client([]string{"n2", "n1"}) // n1 is tried first
 		defer f.stop(c)
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		hosts := recordStreamHosts(f, func(call fakeCall) fault { return fault{hang: call.host == "n1"} })
+		hosts := recordStreamHosts(f, func(call fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: call.Host == "n1"} })
 		acquireAsync(c, "a")
 		time.Sleep(transport.AttemptTimeout + 2*transport.InitialBackoff) // one backoff for the batch and one for the stream
 		synctest.Wait()
@@ -167,7 +169,7 @@ func TestStreamLeavesFrozenNode(t *testing.T) {
 func TestWaitIsPolledWithoutStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "Events"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: call.Method == "Events"} })
 		one, two := f.client(nil), f.client(nil)
 		defer f.stop(one, two)
 		h := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
@@ -207,20 +209,20 @@ func TestQueuedResponseOlderThanStreamIsResent(t *testing.T) {
 		defer f.stop(one, two)
 		h := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
-		slow := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault {
+		slow := f.Count("Execute") + 1
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 			switch {
-			case call.method == "Events":
-				return fault{requestDelay: 500 * time.Millisecond}
-			case call.method == "Execute" && call.n == slow:
-				return fault{responseDelay: time.Second}
+			case call.Method == "Events":
+				return fakecluster.Fault{RequestDelay: 500 * time.Millisecond}
+			case call.Method == "Execute" && call.N == slow:
+				return fakecluster.Fault{ResponseDelay: time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		start := time.Now()
 		got := acquireAsync(two, "a")
 		time.Sleep(200 * time.Millisecond)
-		f.releaseAtServer(h.GrantID())
+		f.ReleaseAtServer(h.GrantID())
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
 		}
@@ -234,12 +236,12 @@ func TestStalledStreamIsReplaced(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
-		f.mute(true)
-		f.breakStreams()
+		f.Mute(true)
+		f.BreakStreams()
 		got := acquireAsync(c, "a")
 		time.Sleep(time.Second)
-		f.mute(false)
-		f.releaseAtServer(h.GrantID())
+		f.Mute(false)
+		f.ReleaseAtServer(h.GrantID())
 		start := time.Now()
 		if r := <-got; r.err != nil {
 			t.Fatal(r.err)
@@ -257,16 +259,16 @@ func TestResyncDoesNotRenewLeases(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(4*time.Second)))
 		plain := must[*Handle](t)(c.Lock("b").Acquire(t.Context()))
 		time.Sleep(3 * time.Second)
-		f.compact()
-		f.breakStreams()
+		f.Compact()
+		f.BreakStreams()
 		<-h.Lost()
 		if d := time.Since(start); d > 4*time.Second-minMargin {
 			t.Errorf("lost after %v", d)
 		}
-		if f.count("Events") < 2 || f.count("GetLock") == 0 {
+		if f.Count("Events") < 2 || f.Count("GetLock") == 0 {
 			t.Error("setup: the stream must restart before the lease expires")
 		}
-		for _, r := range f.renewals() {
+		for _, r := range f.Renewals() {
 			if r.GetGrantId() != plain.GrantID() {
 				t.Errorf("grant %d was renewed", r.GetGrantId())
 			}
@@ -279,14 +281,14 @@ func TestResyncDetectsRevokedLease(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context(), WithLease(time.Hour)))
 		kept := must[*Handle](t)(c.Lock("b").Acquire(t.Context(), WithLease(time.Hour)))
 		synctest.Wait()
-		f.compact()
-		f.breakStreams()
-		f.releaseAtServer(h.GrantID())
-		f.inject(func(call fakeCall) fault {
-			if call.method == "GetLock" && call.n < 3 {
-				return fault{dropResponse: true}
+		f.Compact()
+		f.BreakStreams()
+		f.ReleaseAtServer(h.GrantID())
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "GetLock" && call.N < 3 {
+				return fakecluster.Fault{DropResponse: true}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		start := time.Now()
 		<-h.Lost()
@@ -306,28 +308,28 @@ func TestResyncToleratesDroppedName(t *testing.T) {
 		h := must[*Handle](t)(c.All(c.Lock("a"), c.Lock("b")).Acquire(t.Context(), WithLease(time.Hour)))
 		_ = must[*Handle](t)(c.Lock("c").Acquire(t.Context())).Release(t.Context())
 		synctest.Wait()
-		readCall := f.count("GetLock") + 1
-		f.inject(func(call fakeCall) fault {
+		readCall := f.Count("GetLock") + 1
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 			switch {
-			case call.method == "GetLock" && call.n == readCall:
-				return fault{requestDelay: time.Second}
-			case call.method == "Execute":
-				return fault{responseDelay: 2 * time.Second}
+			case call.Method == "GetLock" && call.N == readCall:
+				return fakecluster.Fault{RequestDelay: time.Second}
+			case call.Method == "Execute":
+				return fakecluster.Fault{ResponseDelay: 2 * time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
-		f.compact()
-		f.breakStreams()
+		f.Compact()
+		f.BreakStreams()
 		time.Sleep(500 * time.Millisecond)
 		if err := h.Drop(t.Context(), "a"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Second)
-		if f.count("GetLock") <= readCall {
+		if f.Count("GetLock") <= readCall {
 			t.Error("setup: the read must race with the drop")
 		}
-		if h.Check() != nil || h.Name() != "b" || len(f.renewals()) > 0 {
-			t.Fatal(h.Check(), h.Claims(), f.renewals())
+		if h.Check() != nil || h.Name() != "b" || len(f.Renewals()) > 0 {
+			t.Fatal(h.Check(), h.Claims(), f.Renewals())
 		}
 	})
 }
@@ -341,40 +343,14 @@ func TestResyncReadsEachLeaseOnce(t *testing.T) {
 		}
 		for round := range 2 {
 			synctest.Wait()
-			f.compact()
-			f.breakStreams()
-			f.releaseAtServer(held[round].GrantID())
+			f.Compact()
+			f.BreakStreams()
+			f.ReleaseAtServer(held[round].GrantID())
 			<-held[round].Lost()
 		}
 		synctest.Wait()
-		if n := f.count("GetLock"); n != 30+29 {
+		if n := f.Count("GetLock"); n != 30+29 {
 			t.Errorf("%d reads", n)
-		}
-	})
-}
-
-func TestVerificationIsRetriedAfterProxyRejection(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" {
-				return fault{err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
-			}
-			return fault{}
-		})
-		f.mu.Lock()
-		delete(f.grants, h.GrantID()) // without an event
-		f.mu.Unlock()
-		s := h.hold.s
-		s.lock()
-		s.verifyHoldLocked(h.hold)
-		s.flushLocked()
-		s.unlock()
-		time.Sleep(10 * time.Second)
-		f.inject(func(fakeCall) fault { return fault{} })
-		time.Sleep(time.Minute)
-		if h.Check() == nil {
-			t.Error("the handle is still valid although its grant has ended")
 		}
 	})
 }
@@ -384,18 +360,18 @@ func TestVerificationIsRetriedAfterProxyRejection(t *testing.T) {
 func TestStreamLeavesRejectingLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
-		f.leader = "http://n1"
+		f.Leader = "http://n1"
 		c := f.client([]string{"n2", "n1"}) // n1 is tried first
 		defer f.stop(c)
 		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		acquireAsync(c, "a")
-		hosts := recordStreamHosts(f, func(call fakeCall) fault {
-			if call.method == "Events" && call.host == "n1" {
-				return rateLimited()
+		hosts := recordStreamHosts(f, func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Events" && call.Host == "n1" {
+				return fakecluster.RateLimited()
 			}
-			return fault{requestDelay: 100 * time.Millisecond}
+			return fakecluster.Fault{RequestDelay: 100 * time.Millisecond}
 		})
-		f.endStream <- struct{}{} // unlike breakStreams, this does not mark n1 as failed
+		f.EndStream <- struct{}{} // unlike breakStreams, this does not mark n1 as failed
 		time.Sleep(5 * time.Second)
 		if got := hosts(); !slices.Equal(got, []string{"n1", "n2"}) {
 			t.Errorf("streams were opened at %v", got)

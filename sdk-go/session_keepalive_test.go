@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // HF-11.1: renewals occur every third of the TTL, with 10% jitter.
@@ -20,10 +20,10 @@ func TestSessionIsRenewed(t *testing.T) {
 		if h.Check() != nil || isClosed(h.AtRisk()) {
 			t.Fatal(h.Check())
 		}
-		if n := f.count("RenewSession"); n < 54 || n > 67 {
+		if n := f.Count("RenewSession"); n < 54 || n > 67 {
 			t.Fatalf("%d renewals in 10 minutes at a TTL of 30s", n)
 		}
-		if n := f.dedupEntries(); n > 0 {
+		if n := f.DedupEntries(); n > 0 {
 			t.Errorf("%d results were not acknowledged", n)
 		}
 	})
@@ -36,7 +36,7 @@ func TestBusySessionSendsNoRenewals(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			_ = h.Release(t.Context())
 		}
-		if n := f.count("RenewSession"); n > 0 {
+		if n := f.Count("RenewSession"); n > 0 {
 			t.Fatalf("%d renewals", n)
 		}
 	})
@@ -52,7 +52,7 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 		defer stop()
 		synctest.Wait()
 		start := time.Now()
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		<-h.AtRisk()
 		if d := time.Since(start); d != 15*time.Second {
 			t.Errorf("at risk after %v", d)
@@ -76,11 +76,11 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 		_, err := c.Lock("b").Acquire(h.Context())
 		wantErr(t, err, ErrLost)
 
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 		time.Sleep(5 * time.Second)
-		f.mu.Lock()
-		closed := f.closed
-		f.mu.Unlock()
+		f.Mu.Lock()
+		closed := f.Closed
+		f.Mu.Unlock()
 		if len(closed) == 0 || !closed[0].GetAbandon() {
 			t.Errorf("the session was not abandoned: %v", closed)
 		}
@@ -97,9 +97,9 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 func TestRenewalClearsRisk(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		<-h.AtRisk()
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 		time.Sleep(5 * time.Second)
 		if isClosed(h.AtRisk()) || h.Check() != nil {
 			t.Fatal("still at risk", h.Check())
@@ -111,7 +111,7 @@ func TestRenewalClearsRisk(t *testing.T) {
 func TestCheckDetectsExpiryBeforeTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
-		clk := &jumpClock{fakeClock: fakeClock{f.start}}
+		clk := &jumpClock{Clock: f.Clock()}
 		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
@@ -124,68 +124,22 @@ func TestCheckDetectsExpiryBeforeTimer(t *testing.T) {
 }
 
 type jumpClock struct {
-	fakeClock
+	clock.Clock
 	ahead time.Duration
 }
 
-func (c *jumpClock) Now() time.Duration { return c.fakeClock.Now() + c.ahead }
-
-// HF-2.9
-func TestDeadlineIsAnchoredAtSendTime(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault {
-			if call.method == "OpenSession" {
-				return fault{requestDelay: time.Second, responseDelay: time.Second}
-			}
-			return fault{hang: call.method == "RenewSession" || call.method == "Events"}
-		})
-		start := time.Now()
-		s, err := c.session(t.Context(), 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		<-s.ctx.Done()
-		// 99% of the TTL from the send time, minus twice the round trip of 2s.
-		want := 30*time.Second*99/100 - 2*2*time.Second
-		if d := time.Since(start); d > want || d < want-time.Second {
-			t.Fatalf("lost after %v, want %v", d, want)
-		}
-	})
-}
-
-func TestAnchors(t *testing.T) {
-	s := &session{c: &Client{}, clock: fakeClock{}}
-	at := func(sent, took time.Duration, ms int64) {
-		s.anchorLocked(transport.Timing{Sent: sent, RTT: took}, &v1.Stamp{TimeMs: ms}, &v1.Deadlines{})
-	}
-	at(10*time.Second, 0, 5_000)
-	if got := s.validUntilLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-minMargin {
-		t.Fatal(got)
-	}
-	at(11*time.Second, 0, 6_500) // cluster time ran fast, so the older anchor is larger
-	if got := s.validUntilLocked(35_000); got != 10*time.Second+29_700*time.Millisecond-minMargin {
-		t.Fatal(got)
-	}
-	at(21*time.Second, 0, 15_000) // cluster time ran slow, so the newer anchor is larger
-	if got := s.validUntilLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-minMargin {
-		t.Fatal(got)
-	}
-	s.anchorLocked(transport.Timing{Sent: time.Hour}, nil, &v1.Deadlines{SessionMs: 99_000}) // a batch with only errors
-	if got := s.validUntilLocked(35_000); got != 21*time.Second+19_800*time.Millisecond-minMargin {
-		t.Fatal("a response without a stamp changed the anchor", got)
-	}
-}
+func (c *jumpClock) Now() time.Duration { return c.Clock.Now() + c.ahead }
 
 func TestSafetyMargin(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.setDown("n1", true)
+		f.SetDown("n1", true)
 		start := time.Now()
 		<-h.Lost()
 		if d := time.Since(start); d > 20*time.Second {
 			t.Fatalf("lost after %v", d)
 		}
-		f.setDown("n1", false)
+		f.SetDown("n1", false)
 	}, WithSafetyMargin(10*time.Second))
 }
 
@@ -201,26 +155,26 @@ func TestShortTTLIsRenewedInTime(t *testing.T) {
 
 // suspendClock simulates a system suspend: it can advance while timers do not.
 type suspendClock struct {
-	fakeClock
+	clock.Clock
 
 	slept *atomic.Int64
 }
 
-func (c suspendClock) Now() time.Duration { return c.fakeClock.Now() + time.Duration(c.slept.Load()) }
+func (c suspendClock) Now() time.Duration { return c.Clock.Now() + time.Duration(c.slept.Load()) }
 
 // HF-11.1: after a suspend, the renewal timer alone would fire too late.
 func TestRenewalAfterASuspend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeCluster(t)
-		clk := suspendClock{fakeClock{f.start}, new(atomic.Int64)}
+		clk := suspendClock{f.Clock(), new(atomic.Int64)}
 		c := f.client(nil, withClock(clk))
 		defer f.stop(c)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		synctest.Wait()
 		clk.slept.Store(int64(22 * time.Second))
 		time.Sleep(2 * time.Second)
-		if f.count("RenewSession") != 1 {
-			t.Errorf("%d renewals", f.count("RenewSession"))
+		if f.Count("RenewSession") != 1 {
+			t.Errorf("%d renewals", f.Count("RenewSession"))
 		}
 	})
 }
@@ -229,12 +183,14 @@ func TestRenewalAfterASuspend(t *testing.T) {
 func TestHangingBatchDoesNotBlockRenewals(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "Execute"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "Execute"}
+		})
 		acquireAsync(c, "b")
 		time.Sleep(2 * time.Minute)
 		if h.Check() != nil || isClosed(h.AtRisk()) {
 			t.Fatal(h.Check())
 		}
-		f.inject(nil)
+		f.Inject(nil)
 	})
 }

@@ -4,37 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
-)
 
-// An event can finish an operation that a batch or the retry queue still references.
-func TestOpIsReusableOnlyWhenUnreferenced(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		s := must[*Handle](t)(c.Lock("a").Acquire(t.Context())).hold.s
-		s.lock()
-		defer s.unlock()
-		for _, x := range []struct {
-			name string
-			op   op
-			err  error
-			free bool
-		}{
-			{"finished by a response", op{}, nil, true},
-			{"granted after a wait", op{waiting: true}, nil, true},
-			{"in a batch", op{inFlight: 1}, nil, false},
-			{"queued for retry", op{waiting: true, enqueued: true}, nil, false},
-			{"abandoned", op{abandoned: true}, nil, false},
-			{"stale", op{waiting: true}, &Error{Reason: ErrStaleRequest}, false},
-		} {
-			s.finishLocked(&x.op, x.err)
-			if x.op.reusable != x.free {
-				t.Errorf("%s: reusable = %v", x.name, x.op.reusable)
-			}
-		}
-		clear(s.staleOps)
-	})
-}
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
+)
 
 // HF-4.9: a wait whose context ends is cancelled at the server.
 func TestCancelledWaitLeavesTheQueue(t *testing.T) {
@@ -50,11 +23,11 @@ func TestCancelledWaitLeavesTheQueue(t *testing.T) {
 			t.Fatalf("the error lists no blocker: %v", err)
 		}
 		time.Sleep(time.Second)
-		if n := f.waiting(); n != 0 {
+		if n := f.Waiting(); n != 0 {
 			t.Fatalf("%d waiters remain", n)
 		}
 		_ = h.Release(t.Context())
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was leaked")
 		}
 	})
@@ -64,16 +37,16 @@ func TestCancelledWaitLeavesTheQueue(t *testing.T) {
 func TestGrantOfCancelledAcquireIsReleased(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
-		f.delayBatches(2 * time.Second)
+		f.DelayBatches(2 * time.Second)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx)
 		wantErr(t, err, context.DeadlineExceeded)
-		if f.held() != 1 {
+		if f.Held() != 1 {
 			t.Fatal("setup: the grant must precede the cancellation")
 		}
 		time.Sleep(10 * time.Second)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was leaked")
 		}
 	})
@@ -84,54 +57,20 @@ func TestCancelOvertakesItsRequest(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		_ = must[*Handle](t)(c.Lock("b").Acquire(t.Context())).Release(t.Context())
 		first := true
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" && first {
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method == "Execute" && first {
 				first = false
-				return fault{requestDelay: 2 * time.Second}
+				return fakecluster.Fault{RequestDelay: 2 * time.Second}
 			}
-			return fault{}
+			return fakecluster.Fault{}
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := c.Lock("a").Acquire(ctx)
 		wantErr(t, err, context.DeadlineExceeded)
 		time.Sleep(10 * time.Second)
-		if f.held() != 0 {
+		if f.Held() != 0 {
 			t.Fatal("the grant was leaked")
-		}
-	})
-}
-
-// A resent wait can be in two batches. Its op must not be reused until both have returned.
-func TestOpInTwoBatchesIsNotReused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFakeCluster(t)
-		one, two := f.client(nil), f.client(nil)
-		defer f.stop(one, two)
-		a := must[*Handle](t)(one.Lock("a").Acquire(t.Context()))
-		must[*Handle](t)(one.Lock("c").Acquire(t.Context()))
-		s := must[*Handle](t)(two.Lock("b").Acquire(t.Context())).hold.s
-		waited := make(chan *Handle)
-		go func() { waited <- must[*Handle](t)(two.Lock("a").Acquire(t.Context())) }()
-		time.Sleep(time.Second)
-		slow := f.count("Execute") + 1
-		f.inject(func(call fakeCall) fault {
-			if call.method == "Execute" && call.n == slow {
-				return fault{requestDelay: 2 * time.Second}
-			}
-			return fault{}
-		})
-		for range 2 { // as when two streams fail
-			s.pollWaits()
-			time.Sleep(100 * time.Millisecond)
-		}
-		_ = a.Release(t.Context())
-		<-waited
-		for range 4 { // one of these would reuse the pooled op
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-			_, err := two.Lock("c").Acquire(ctx)
-			cancel()
-			wantErr(t, err, context.DeadlineExceeded)
 		}
 	})
 }
@@ -140,7 +79,9 @@ func TestOpInTwoBatchesIsNotReused(t *testing.T) {
 func TestOperationsTimeOutIndependently(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault { return fault{hang: call.method == "Execute"} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Hang: call.Method == "Execute"}
+		})
 		took := make(chan time.Duration, 2)
 		start := time.Now()
 		go func() {

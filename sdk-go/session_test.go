@@ -10,15 +10,18 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
 // HF-7.4: OpenSession is deduplicated by its nonce.
 func TestOpenSessionRetryIsIdempotent(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault { return fault{dropResponse: call.method == "OpenSession" && call.n <= 2} })
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{DropResponse: call.Method == "OpenSession" && call.N <= 2}
+		})
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		if len(f.sessions) != 1 {
-			t.Fatalf("%d sessions", len(f.sessions))
+		if len(f.Sessions) != 1 {
+			t.Fatalf("%d sessions", len(f.Sessions))
 		}
 	})
 }
@@ -27,9 +30,9 @@ func TestOpenSessionRetryIsIdempotent(t *testing.T) {
 func TestRestoredClusterIsAFork(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.mu.Lock()
-		f.epoch = 2
-		f.mu.Unlock()
+		f.Mu.Lock()
+		f.Epoch = 2
+		f.Mu.Unlock()
 		<-h.Lost()
 		if h.LostReason() != LostForked {
 			t.Fatal(h.LostReason())
@@ -40,11 +43,11 @@ func TestRestoredClusterIsAFork(t *testing.T) {
 func TestUnknownSessionIsAFork(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.inject(func(call fakeCall) fault {
-			if call.method != "RenewSession" {
-				return fault{}
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			if call.Method != "RenewSession" {
+				return fakecluster.Fault{}
 			}
-			return fault{err: wireError(connect.CodeNotFound, &v1.Error{
+			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeNotFound, &v1.Error{
 				Reason: v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND})}
 		})
 		<-h.Lost()
@@ -56,17 +59,17 @@ func TestUnknownSessionIsAFork(t *testing.T) {
 
 func TestInvalidOpenSessionIsNotRetried(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(call fakeCall) fault {
-			return fault{err: wireError(connect.CodeInvalidArgument, &v1.Error{
+		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeInvalidArgument, &v1.Error{
 				Reason: v1.ErrorReason_ERROR_REASON_INVALID_TTL, Field: "ttl", Message: "ttl: too short"})}
 		})
 		start := time.Now()
 		_, err := c.Lock("a").Acquire(t.Context())
 		wantErr(t, err, ErrInvalidTTL)
-		if time.Since(start) > 0 || f.count("OpenSession") != 1 {
+		if time.Since(start) > 0 || f.Count("OpenSession") != 1 {
 			t.Fatal("OpenSession was retried")
 		}
-		f.inject(nil)
+		f.Inject(nil)
 		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 	})
 }
@@ -74,11 +77,11 @@ func TestInvalidOpenSessionIsNotRetried(t *testing.T) {
 // HF-11.7
 func TestOpenSessionTimeoutReportsRateLimit(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.inject(func(fakeCall) fault { return rateLimited() })
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.RateLimited() })
 		_, _, err := c.Lock("a").TryAcquire(t.Context())
 		wantErr(t, err, ErrUnavailable)
 		wantErr(t, err, ErrRateLimited)
-		if f.dialCount("n1") > 1 && f.dialCount("n2") > 1 { // one each is the probe of HF-11.13
+		if f.DialCount("n1") > 1 && f.DialCount("n2") > 1 { // one each is the probe of HF-11.13
 			t.Error("the client failed over because of a rate limit")
 		}
 	}, Endpoints("http://n2"))
@@ -109,8 +112,8 @@ func TestBlockedLoggerDoesNotDelayLoss(t *testing.T) {
 		defer close(log.unblock)
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		lost := h.Lost()
-		f.inject(func(fakeCall) fault { return fault{hang: true} })
-		defer f.inject(nil)
+		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{Hang: true} })
+		defer f.Inject(nil)
 		select {
 		case <-lost:
 		case <-time.After(defaultTTL):

@@ -14,6 +14,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 const instrumentation = "github.com/holdfast-dev/holdfast/sdk-go"
@@ -63,12 +65,12 @@ func (t *telemetry) enabled(ctx context.Context) bool {
 }
 
 // startAcquire starts the span of an acquire and returns its context. finish ends it and records the outcome.
-func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (_ context.Context, finish func(*Handle, error)) {
+func (t *telemetry) startAcquire(ctx context.Context, claims []session.Claim) (_ context.Context, finish func(*Handle, error)) {
 	start := time.Now()
 	ctx, span := t.tracer.Start(ctx, "holdfast acquire", trace.WithSpanKind(trace.SpanKindClient))
 	if span.IsRecording() && len(claims) > 0 {
-		t.setLockName(span, label(claims))
-		span.SetAttributes(attribute.String("holdfast.mode", claims[0].Mode.String()))
+		t.setLockName(span, session.Label(claims))
+		span.SetAttributes(attribute.String("holdfast.mode", modeFromProto(claims[0].Mode).String()))
 	}
 	return ctx, func(h *Handle, err error) {
 		outcome := "GRANTED"
@@ -87,11 +89,11 @@ func (t *telemetry) startAcquire(ctx context.Context, claims []Claim) (_ context
 
 // startHold starts the span of a held lock. Spans started under the handle's context are its
 // children.
-func (t *telemetry) startHold(ctx context.Context, h *hold) (context.Context, trace.Span) {
+func (t *telemetry) startHold(ctx context.Context, ref *session.Reference) (context.Context, trace.Span) {
 	ctx, span := t.tracer.Start(ctx, "holdfast hold")
 	if span.IsRecording() {
-		t.setLockName(span, h.name)
-		span.SetAttributes(attribute.Int64("holdfast.grant", h.id))
+		t.setLockName(span, ref.Label())
+		span.SetAttributes(attribute.Int64("holdfast.grant", ref.GrantID()))
 	}
 	return ctx, span
 }
@@ -102,7 +104,7 @@ func (t *telemetry) setLockName(span trace.Span, name string) {
 	}
 }
 
-func (t *telemetry) recordLoss(reason LostReason) {
+func (t *telemetry) recordLoss(reason session.LossReason) {
 	t.losses.Add(context.Background(), 1,
 		metric.WithAttributes(attribute.String("holdfast.reason", string(reason))))
 }
@@ -113,7 +115,7 @@ func (t *telemetry) recordRelease(ctx context.Context, held time.Duration) {
 
 // startHoldSpan starts a span that lasts until the handle is released or lost.
 func (h *Handle) startHoldSpan(t *telemetry) {
-	base, span := t.startHold(context.WithoutCancel(h.acquireCtx), h.hold)
+	base, span := t.startHold(context.WithoutCancel(h.acquireCtx), &h.ref)
 	h.acquireCtx = base
 	if !span.IsRecording() {
 		return
@@ -133,11 +135,8 @@ func (h *Handle) startHoldSpan(t *telemetry) {
 // maxTracestateBytes is the server's limit.
 const maxTracestateBytes = 512
 
-// traceContext is the W3C trace context of one operation (HF-22.1).
-type traceContext struct{ parent, state string }
-
 // traceContextOf returns nil unless ctx has a sampled span.
-func traceContextOf(ctx context.Context) *traceContext {
+func traceContextOf(ctx context.Context) *session.Trace {
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
 		return nil
 	}
@@ -146,13 +145,5 @@ func traceContextOf(ctx context.Context) *traceContext {
 	if len(carrier["tracestate"]) > maxTracestateBytes {
 		delete(carrier, "tracestate")
 	}
-	return &traceContext{carrier["traceparent"], carrier["tracestate"]}
-}
-
-// size returns an upper bound on the encoded size, in bytes.
-func (c *traceContext) size() int {
-	if c == nil {
-		return 0
-	}
-	return 8 + len(c.parent) + len(c.state)
+	return &session.Trace{Parent: carrier["traceparent"], State: carrier["tracestate"]}
 }

@@ -179,7 +179,7 @@ func TestTelemetry(t *testing.T) {
 		lost := must[*Handle](t)(c.Lock("b").Shared().Acquire(t.Context()))
 		synctest.Wait()
 		r.take()
-		f.revoke(lost.GrantID(), "maintenance")
+		f.Revoke(lost.GrantID(), "maintenance")
 		<-lost.Lost()
 		hold = fmt.Sprintf("span holdfast hold in root: end=lost: revoked grant=%d lock=b", lost.GrantID())
 		expect("holdfast.client.losses +1 reason=revoked", hold)

@@ -5,25 +5,26 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // awaitPause waits until the pause that an overloaded cluster has requested is over (HF-11.18). start is when
 // the acquire began. It returns cfg with the rest of its wait limit, or ErrRateLimited if the pause outlasts that
 // limit. A try-acquire waits for up to the call timeout.
-func (s *session) awaitPause(ctx context.Context, cfg *acquireConfig, start time.Time, label string) (*acquireConfig, error) {
-	throttle := &s.transport.Throttle
+func (c *Client) awaitPause(ctx context.Context, s *session.Session, cfg *acquireConfig, start time.Time, label string) (*acquireConfig, error) {
+	throttle := s.Throttle()
 	if !throttle.Busy() {
 		return cfg, nil
 	}
 	limit := maxTimeout
-	if cfg.waitLimit > 0 {
-		limit = cfg.waitLimit - time.Since(start)
-	} else if timeout := s.c.responseTimeout(ctx, cfg); timeout > 0 {
+	if cfg.WaitLimit > 0 {
+		limit = cfg.WaitLimit - time.Since(start)
+	} else if timeout := cfg.ResponseTimeout(ctx, c.cfg.callTimeout); timeout > 0 {
 		limit = timeout
 	}
 	pause := throttle.Remaining()
 	if pause > 0 {
-		untilClose, done := cancelWith(ctx, s.c.closing)
+		untilClose, done := cancelWith(ctx, c.closing)
 		defer done()
 		switch slept, err := clock.Sleep(untilClose, min(pause, limit)), pausedError(label, pause-limit); {
 		case ctx.Err() != nil:
@@ -35,8 +36,8 @@ func (s *session) awaitPause(ctx context.Context, cfg *acquireConfig, start time
 		}
 	}
 	rest := *cfg
-	if cfg.waitLimit > 0 {
-		rest.waitLimit = max(limit-pause, time.Millisecond)
+	if cfg.WaitLimit > 0 {
+		rest.WaitLimit = max(limit-pause, time.Millisecond)
 	}
 	return &rest, nil
 }

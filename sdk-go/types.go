@@ -69,21 +69,6 @@ func ParseMode(s string) (Mode, error) {
 		Message: fmt.Sprintf("mode: %q is not a mode", s), Hint: "one of X, S, IS, IX, SIX"}
 }
 
-// covers reports whether m is at least as strong as other.
-func (m Mode) covers(other Mode) bool {
-	switch m {
-	case Exclusive:
-		return true
-	case SharedIntentionExclusive:
-		return other != Exclusive
-	case Shared:
-		return other == Shared || other == IntentionShared
-	case IntentionExclusive:
-		return other == IntentionExclusive || other == IntentionShared
-	}
-	return m == other
-}
-
 // RedactedName replaces, in a claim, blocker or deadlock step, a name that the caller may not read (HF-15.8).
 const RedactedName = "$redacted"
 
@@ -115,10 +100,6 @@ type Stamp struct {
 	Index  uint64        // index of the log entry
 	Offset uint32        // position of the command within the entry
 	Time   time.Duration // cluster time, which is unrelated to the wall clock
-}
-
-func (s Stamp) before(other Stamp) bool {
-	return s.Index < other.Index || s.Index == other.Index && s.Offset < other.Offset
 }
 
 // BlockerKind is the type of a [Blocker].

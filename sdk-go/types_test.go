@@ -15,14 +15,4 @@ func TestModes(t *testing.T) {
 	}
 	_, err := ParseMode("Q")
 	wantErr(t, err, ErrInvalidMode)
-
-	// HF-3.1: a 1 means that the row's mode covers the column's mode.
-	order := []Mode{IntentionShared, IntentionExclusive, Shared, SharedIntentionExclusive, Exclusive}
-	for i, row := range []string{"10000", "11000", "10100", "11110", "11111"} {
-		for j, m := range order {
-			if got := order[i].covers(m); got != (row[j] == '1') {
-				t.Errorf("%v covers %v: %v", order[i], m, got)
-			}
-		}
-	}
 }

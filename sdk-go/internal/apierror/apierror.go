@@ -1,5 +1,5 @@
-// Package apierror decodes and classifies the errors of RPCs. The transport decides on retries and
-// failover with these errors; package holdfast converts them to its public Error type.
+// Package apierror decodes and classifies the errors of RPCs. The transport and the session decide on retries
+// and failover with these errors; package holdfast converts them to its public Error type.
 package apierror
 
 import (
@@ -18,7 +18,7 @@ import (
 // Reason is a reason code from docs/reference/errors.md, such as "NO_QUORUM".
 type Reason string
 
-// The reasons that the transport creates or acts on. All others pass through unchanged.
+// The reasons that the transport or the session creates or acts on. All others pass through unchanged.
 const (
 	CircuitOpen      Reason = "CIRCUIT_OPEN"
 	Forked           Reason = "FORKED"
@@ -38,6 +38,15 @@ const (
 	NamespaceUnavailable Reason = "NAMESPACE_UNAVAILABLE"
 	RedirectRefused      Reason = "REDIRECT_REFUSED"
 	WrongCluster         Reason = "WRONG_CLUSTER"
+
+	Cancelled       Reason = "CANCELLED"
+	Closed          Reason = "CLOSED"
+	Compacted       Reason = "COMPACTED"
+	NotHolder       Reason = "NOT_HOLDER"
+	Released        Reason = "RELEASED"
+	SessionExpired  Reason = "SESSION_EXPIRED"
+	SessionNotFound Reason = "SESSION_NOT_FOUND"
+	StaleRequest    Reason = "STALE_REQUEST"
 )
 
 // IsUnavailable reports whether r is Unavailable or one of its more specific forms.
@@ -63,6 +72,7 @@ type Error struct {
 
 	Cause     error // nil if the server sent an error detail
 	Permanent bool  // with Internal: a retry cannot succeed
+	Idle      bool  // with SessionExpired: the session held no lock
 	NotSent   bool  // the request could not be encoded or authenticated, so it never left this process
 	Local     bool  // it timed out while its dial was queued in this process, which says nothing about the node
 }

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
 
 type opKind uint8
@@ -26,26 +27,26 @@ const (
 //	              retryQueue
 //
 // The first group of fields is immutable once the op has an ID. The others are guarded by
-// session.mu, but the caller may read the result without it once the op has finished.
+// Session.mu, but the caller may read the result without it once the op has finished.
 type op struct {
 	kind    opKind
-	owner   *owner
+	owner   *Owner
 	label   string             // for error messages
 	claims  []Claim            // opAcquire
-	cfg     *acquireConfig     // opAcquire, opRenew
+	cfg     *Options           // opAcquire, opRenew
 	grant   int64              // opRelease, opRenew
 	unused  bool               // opRelease: the application never received the grant (HF-11.26)
 	convert *v1.ConvertRequest // opConvert
 	target  *op                // opCancel
-	trace   *traceContext      // nil unless the operation is sampled
+	trace   *Trace             // nil unless the operation is sampled
 
 	id        uint64
 	wait      time.Duration // opAcquire: the wait limit to send; changes only while the op is parked
-	waitEnd   time.Duration // when the caller's wait limit expires, in session.elapsed time; 0 means never
+	waitEnd   time.Duration // when the caller's wait limit expires, in Session.elapsed time; 0 means never
 	wake      chan struct{} // capacity 1; receives at most one wake-up per submission
 	awaited   bool          // the caller is waiting and has not been woken
-	deadline  time.Duration // the caller's timeout, in session.elapsed time; 0 means none
-	warnAt    time.Duration // when warnIfBlockedLocked examines it, in session.elapsed time; 0 means never
+	deadline  time.Duration // the caller's timeout, in Session.elapsed time; 0 means none
+	warnAt    time.Duration // when warnIfBlockedLocked examines it, in Session.elapsed time; 0 means never
 	timedOut  bool          // the caller was woken because deadline passed
 	solo      bool          // is sent alone, to find the cause of a rejected batch
 	isolated  bool          // is sent without acquires, which could get its batch throttled
@@ -57,23 +58,22 @@ type op struct {
 	abandoned bool          // the caller has stopped waiting
 	internal  bool          // issued by the session itself, and retried even if its RPC is rejected
 	// passesPermit is set on a conversion whose permit passes to a chained downgrade.
-	passesPermit  bool
-	finished      bool
-	reusable      bool   // only the caller references it, so it may return to the pool
-	queuedAt      uint64 // log index of the QUEUED response
-	links         [2]link
-	position      uint32 // last known queue position
-	blockersTotal uint32
-	blockers      []*v1.Blocker
-	lastErr       error // error of the last attempt; nil after a response
-	unknownErr    error // error of the first attempt that may have been executed (HF-11.7)
-	rejections    int   // number of calls of retryLaterLocked, whose timer references it
-	staleCount    int   // number of STALE_REQUEST responses
+	passesPermit bool
+	finished     bool
+	reusable     bool   // only the caller references it, so it may return to the pool
+	queuedAt     uint64 // log index of the QUEUED response
+	links        [2]link
+	queue        Queue
+	lastErr      error // error of the last attempt; nil after a response
+	unknownErr   error // error of the first attempt that may have been executed (HF-11.7)
+	rejections   int   // number of calls of retryLaterLocked, whose timer references it
+	staleCount   int   // number of STALE_REQUEST responses
 
-	hold       *hold      // opAcquire: receives the grant; opConvert, opRenew: the target
-	oldMode    Mode       // opConvert: the mode to roll back to
+	hold       *hold      // opAcquire: the result; opConvert, opRenew: the target
+	created    bool       // opAcquire: the hold is new, and was not re-entered
+	oldMode    v1.Mode    // opConvert: the mode to roll back to
 	viaSIX     bool       // a conversion between S and IX, which first upgrades to SIX
-	targetMode Mode       // with viaSIX: the requested mode
+	targetMode v1.Mode    // with viaSIX: the requested mode
 	downgrade  *downgrade // with viaSIX: the second step, once it has started
 	err        error
 }
@@ -142,11 +142,11 @@ func (l *opList) find(id uint64) *op {
 
 // elapsed returns the session's age on Go's monotonic clock. Call timeouts use it; lock deadlines
 // use s.clock.
-func (s *session) elapsed() time.Duration { return time.Since(s.start) }
+func (s *Session) elapsed() time.Duration { return time.Since(s.start) }
 
 // execute submits o and waits for it. It calls no method of ctx in between, so that a panic there
 // cannot leave a request without a caller.
-func (s *session) execute(ctx context.Context, o *op, timeout time.Duration) error {
+func (s *Session) execute(ctx context.Context, o *op, timeout time.Duration) error {
 	done := ctx.Done()
 	s.lock()
 	err := s.submitLocked(o, timeout)
@@ -154,21 +154,21 @@ func (s *session) execute(ctx context.Context, o *op, timeout time.Duration) err
 	if err != nil {
 		return err
 	}
-	return s.wait(ctx, done, o)
+	return s.wait(done, o)
 }
 
 // submitLocked queues o for sending; the caller must then wait for it. A timeout of 0 means none.
-func (s *session) submitLocked(o *op, timeout time.Duration) error {
+func (s *Session) submitLocked(o *op, timeout time.Duration) error {
 	if s.ended != nil {
 		return s.ended
 	}
 	if !s.admitsLocked(o) {
 		return errClosed()
 	}
-	if o.kind == opAcquire && !o.cfg.background {
+	if o.kind == opAcquire && !o.cfg.Background {
 		o.warnAt = s.elapsed() + blockedWarningDelay
 	}
-	if o.kind == opAcquire && o.cfg.waitLimit > 0 {
+	if o.kind == opAcquire && o.cfg.WaitLimit > 0 {
 		o.waitEnd = s.elapsed() + o.wait
 	}
 	if o.wake == nil {
@@ -185,7 +185,7 @@ func (s *session) submitLocked(o *op, timeout time.Duration) error {
 
 // setTimeoutLocked sets the deadline of o. checkDeadlines enforces it, which saves a timer per
 // operation.
-func (s *session) setTimeoutLocked(o *op, timeout time.Duration) {
+func (s *Session) setTimeoutLocked(o *op, timeout time.Duration) {
 	o.deadline = s.elapsed() + timeout
 	if o.deadline < s.nextCheckElapsed {
 		s.checkTimer.Reset(0)
@@ -193,7 +193,7 @@ func (s *session) setTimeoutLocked(o *op, timeout time.Duration) {
 }
 
 // timeOutOpsLocked wakes the callers whose deadline has passed. It returns the next deadline, or 0.
-func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
+func (s *Session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
 	visit := func(o *op) {
 		switch {
 		case o.deadline == 0 || !o.awaited:
@@ -213,9 +213,9 @@ func (s *session) timeOutOpsLocked(now time.Duration) (next time.Duration) {
 	return next
 }
 
-// wait returns nil once the result of o is in o.err. If ctx is done or the timeout expires first,
-// it abandons o and returns an error. done is ctx.Done().
-func (s *session) wait(ctx context.Context, done <-chan struct{}, o *op) error {
+// wait returns nil once the result of o is in o.err. If done is closed or the timeout expires first,
+// it abandons o and returns an *Interrupted.
+func (s *Session) wait(done <-chan struct{}, o *op) error {
 	woken := true
 	if done == nil {
 		<-o.wake // cheaper than a select
@@ -229,40 +229,32 @@ func (s *session) wait(ctx context.Context, done <-chan struct{}, o *op) error {
 	if woken && !o.timedOut {
 		return nil
 	}
-	return s.abandon(ctx, o)
+	return s.abandon(o)
 }
 
 // abandon abandons o and returns the error for its caller. It returns nil if o has finished in the
 // meantime.
-func (s *session) abandon(ctx context.Context, o *op) error {
+func (s *Session) abandon(o *op) error {
 	s.lock()
 	defer s.unlock()
 	if o.finished {
 		return nil
 	}
-	defer s.abandonLocked(o) // even if a method of ctx panics
-	var err error
-	if ctx.Err() != nil {
-		err = contextError(ctx, o.label, o.lastErr)
-	} else {
-		err = &Error{Reason: ErrUnavailable, Message: o.label + ": timed out waiting for a response",
-			cause: o.lastErr}
-	}
-	if e := asError(err); e != nil && e.Reason == ErrCancelled && o.waiting {
-		o.describeBlockers(e)
-	}
-	if o.kind == opAcquire { // the session undoes it, so its outcome does not matter
-		return err
-	}
-	return o.unfinishedErrorLocked(err, o.label)
+	err := o.interruptedLocked(o.label)
+	s.abandonLocked(o)
+	return err
 }
 
-// unfinishedErrorLocked returns err, or OUTCOME_UNKNOWN if o has had no response but may have taken effect.
-func (o *op) unfinishedErrorLocked(err error, label string) error {
-	if o.waiting || o.unknownErr == nil && o.inFlight == 0 {
-		return err
+// interruptedLocked describes o to a caller that stops waiting for it.
+func (o *op) interruptedLocked(label string) *Interrupted {
+	err := &Interrupted{Label: label, TimedOut: o.timedOut, Last: o.lastErr}
+	switch {
+	case o.waiting:
+		err.Queue = new(o.queue)
+	case o.kind != opAcquire: // the session undoes an acquire, so its outcome does not matter
+		err.Unknown, err.UnknownErr = o.unknownErr != nil || o.inFlight > 0, o.unknownErr
 	}
-	return unknownOutcome(err, label, o.unknownErr)
+	return err
 }
 
 // awaitSignal reports whether it received from signal before ctx was done.
@@ -277,7 +269,7 @@ func awaitSignal(ctx context.Context, signal <-chan struct{}) bool {
 
 // stopWaiting withdraws the caller of o and reports whether it had already been woken. Afterwards
 // o.wake is empty and stays so.
-func (s *session) stopWaiting(o *op) (woken bool) {
+func (s *Session) stopWaiting(o *op) (woken bool) {
 	s.lock()
 	woken, o.awaited = !o.awaited, false
 	s.unlock()
@@ -289,11 +281,11 @@ func (s *session) stopWaiting(o *op) (woken bool) {
 
 // abandonLocked cancels an operation whose caller has stopped waiting. If it is granted anyway,
 // applyGrantLocked undoes that (HF-7.5).
-func (s *session) abandonLocked(o *op) {
+func (s *Session) abandonLocked(o *op) {
 	o.abandoned = true
 	switch {
 	case o.id == 0 || o.parked: // the server has no trace of it
-		s.finishLocked(o, &Error{Reason: ErrCancelled, Message: o.label})
+		s.finishLocked(o, &apierror.Error{Reason: apierror.Cancelled, Message: o.label})
 	case o.kind == opAcquire || o.kind == opConvert:
 		if o.kind == opConvert && o.downgrades() {
 			s.beginDowngradeLocked(o.hold.id) // it may take effect before the cancel does
@@ -303,41 +295,7 @@ func (s *session) abandonLocked(o *op) {
 	}
 }
 
-// size returns an upper bound on the encoded size of o, in bytes.
-func (o *op) size() int {
-	const fixedBytes = 256 // all fields of bounded size
-	switch o.kind {
-	case opAcquire:
-		return fixedBytes + acquireSize(o.claims, o.cfg)
-	case opConvert:
-		return fixedBytes + len(o.convert.GetName()) + parentBytes*len(o.convert.GetParents())
-	}
-	return 96
-}
-
-// acquireSize returns an upper bound on the encoded size of an acquire's variable-length fields.
-func acquireSize(claims []Claim, cfg *acquireConfig) int {
-	size := len(cfg.metadata) + parentBytes*(len(cfg.parents)+len(cfg.enclosing)) + claimsSize(claims)
-	if cfg.declaration != nil {
-		size += claimsSize(cfg.declaration.claims)
-	}
-	return size
-}
-
-func claimsSize(claims []Claim) (size int) {
-	for _, c := range claims {
-		size += claimOverheadBytes + len(c.Name)
-	}
-	return size
-}
-
-// claimOverheadBytes is the maximum encoded size of a claim, excluding its name.
-const claimOverheadBytes = 24
-
-// parentBytes is the maximum encoded size of one parent.
-const parentBytes = 25
-
-// opPool reuses operations and their channels. Each client has its own pool, because a channel must
+// opPool reuses operations and their channels. Each session has its own pool, because a channel must
 // not leave the synctest bubble in which it was created.
 type opPool struct{ pool sync.Pool }
 
@@ -348,18 +306,18 @@ func (p *opPool) get() *op {
 	return &op{}
 }
 
-// recycle returns the result of a finished operation, which the caller must not use afterwards.
-func (p *opPool) recycle(o *op) (*hold, error) {
-	hold, err := o.hold, o.err
+// recycle returns the error of a finished operation, which the caller must not use afterwards.
+func (p *opPool) recycle(o *op) error {
+	err := o.err
 	if o.reusable {
 		*o = op{wake: o.wake}
 		p.pool.Put(o)
 	}
-	return hold, err
+	return err
 }
 
 // wakeLocked schedules the caller of o to be woken, at most once.
-func (s *session) wakeLocked(o *op) {
+func (s *Session) wakeLocked(o *op) {
 	if o.awaited {
 		s.wakeups = append(s.wakeups, o.wake)
 		o.awaited = false
@@ -367,10 +325,10 @@ func (s *session) wakeLocked(o *op) {
 }
 
 // markRespondedLocked records that o has had a response, which may advance the ID window.
-func (s *session) markRespondedLocked(o *op) { s.awaitingResponse.remove(o) }
+func (s *Session) markRespondedLocked(o *op) { s.awaitingResponse.remove(o) }
 
 // finishLocked records the final outcome of o and wakes its caller. Later calls do nothing.
-func (s *session) finishLocked(o *op, err error) {
+func (s *Session) finishLocked(o *op, err error) {
 	if o.finished {
 		return
 	}
@@ -384,10 +342,10 @@ func (s *session) finishLocked(o *op, err error) {
 	if o.waiting {
 		delete(s.waits, o.id)
 	}
-	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == ErrStaleRequest {
+	if err != nil && (o.waiting || o.kind == opAcquire) && reasonOf(err) == apierror.StaleRequest {
 		s.trackStaleLocked(o)
 	}
-	if o.kind == opRenew && reasonOf(err) == ErrNotHolder {
+	if o.kind == opRenew && reasonOf(err) == apierror.NotHolder {
 		o.hold.notHeldLocked(asError(err).Ended)
 	}
 	if o.kind == opCancel && err != nil {
@@ -403,7 +361,7 @@ func (s *session) finishLocked(o *op, err error) {
 }
 
 // failAllLocked finishes every queued and unfinished operation with err.
-func (s *session) failAllLocked(err error) {
+func (s *Session) failAllLocked(err error) {
 	queue := append(s.retryQueue, s.newQueue...)
 	s.retryQueue, s.newQueue = nil, nil
 	for _, o := range queue {

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 //
 // The second caller would believe that it holds X. So if an acquire with an ID up to lastID
 // re-enters the grant, the session releases that re-entry and fails the operation with the
-// *downgrade as its error. Lock.request then waits for the downgrade and tries again.
+// *downgrade as its error. Owner.Acquire then waits for the downgrade and tries again.
 type downgrade struct {
 	lastID uint64        // last request ID that may have raced; MaxUint64 until done
 	done   chan struct{} // closed when the outcome is known
@@ -24,12 +24,12 @@ type downgrade struct {
 // downgrades reports whether the conversion drops a claim or gives up part of its mode. A
 // conversion between S and IX both downgrades and upgrades.
 func (o *op) downgrades() bool {
-	return o.convert.GetDrop() || !modeFromProto(o.convert.GetMode()).covers(o.oldMode)
+	return o.convert.GetDrop() || !covers(o.convert.GetMode(), o.oldMode)
 }
 
 // upgrades reports whether the conversion requests a mode that the old mode does not cover.
 func (o *op) upgrades() bool {
-	return !o.convert.GetDrop() && !o.oldMode.covers(modeFromProto(o.convert.GetMode()))
+	return !o.convert.GetDrop() && !covers(o.oldMode, o.convert.GetMode())
 }
 
 // skipDowngradeLocked records the claim's current mode in o.oldMode. It reports whether o is a pure
@@ -45,7 +45,7 @@ func (o *op) skipDowngradeLocked() bool {
 }
 
 // beginDowngradeLocked records that a downgrade of the grant is in progress, unless one already is.
-func (s *session) beginDowngradeLocked(grant int64) {
+func (s *Session) beginDowngradeLocked(grant int64) {
 	if d := s.downgrades[grant]; d != nil && d.lastID == math.MaxUint64 {
 		return
 	}
@@ -54,7 +54,7 @@ func (s *session) beginDowngradeLocked(grant int64) {
 
 // endDowngradeLocked is called when any conversion finishes. It completes the grant's downgrade, if
 // any, and prunes those that no unfinished request can have raced with.
-func (s *session) endDowngradeLocked(o *op) {
+func (s *Session) endDowngradeLocked(o *op) {
 	if o.downgrades() {
 		s.beginDowngradeLocked(o.hold.id)
 	}
@@ -74,7 +74,7 @@ func (s *session) endDowngradeLocked(o *op) {
 }
 
 // outdatedLocked returns the *downgrade that the acquire o may have raced with, or nil.
-func (s *session) outdatedLocked(o *op, grant int64) error {
+func (s *Session) outdatedLocked(o *op, grant int64) error {
 	if d := s.downgrades[grant]; d != nil && o.id <= d.lastID {
 		return d
 	}

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"slices"
@@ -19,16 +19,16 @@ const orphanSweepInterval = time.Second
 
 // trackStaleLocked records an operation that failed with STALE_REQUEST, and starts the sweep if it
 // is an acquire.
-func (s *session) trackStaleLocked(o *op) {
+func (s *Session) trackStaleLocked(o *op) {
 	s.staleOps[o.id], o.reusable = o, false
 	if o.kind == opAcquire && !s.sweeping {
 		s.sweeping = true
-		s.c.wg.Go(s.sweepOrphans)
+		s.cfg.Go(s.sweepOrphans)
 	}
 }
 
 // sweepOrphans polls the locks of stale acquires until none of them can have left an orphan.
-func (s *session) sweepOrphans() {
+func (s *Session) sweepOrphans() {
 	var candidates []*op
 	for more := true; more && clock.Sleep(s.ctx, orphanSweepInterval); {
 		candidates = slices.DeleteFunc(append(candidates, s.takeOrphanCandidates()...), s.releaseOrphans)
@@ -41,7 +41,7 @@ func (s *session) sweepOrphans() {
 
 // takeOrphanCandidates removes and returns the stale acquires for which no event is expected. If an
 // event arrives after all, it is ignored, so the grant is not released twice.
-func (s *session) takeOrphanCandidates() (candidates []*op) {
+func (s *Session) takeOrphanCandidates() (candidates []*op) {
 	s.lock()
 	defer s.unlock()
 	for id, o := range s.staleOps {
@@ -56,7 +56,7 @@ func (s *session) takeOrphanCandidates() (candidates []*op) {
 // releaseOrphans sends one release for each orphan that the owner of o has on its lock. It returns
 // true only if the owner holds nothing there. Even a known grant may hide an orphaned re-entry,
 // which becomes visible once its handles are released.
-func (s *session) releaseOrphans(o *op) (clean bool) {
+func (s *Session) releaseOrphans(o *op) (clean bool) {
 	lock, err := s.readLock(o.claims[0].Name)
 	key := o.owner.key()
 	clean = err == nil && int(lock.GetHoldersTotal()) <= len(lock.GetHolders())
@@ -78,7 +78,7 @@ func (s *session) releaseOrphans(o *op) (clean bool) {
 
 // ownerIdleLocked reports whether the owner has no outstanding operation. Only then is it safe to
 // release an unknown grant: it is either an orphan or has ended since the read.
-func (s *session) ownerIdleLocked(own *owner) bool {
+func (s *Session) ownerIdleLocked(own *Owner) bool {
 	sameOwner := func(o *op) bool { return o.owner == own }
 	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
 		if sameOwner(o) {
@@ -89,7 +89,7 @@ func (s *session) ownerIdleLocked(own *owner) bool {
 }
 
 // hasStaleAcquireLocked reports whether s.staleOps contains a matching acquire.
-func (s *session) hasStaleAcquireLocked(match func(*op) bool) bool {
+func (s *Session) hasStaleAcquireLocked(match func(*op) bool) bool {
 	for _, o := range s.staleOps {
 		if o.kind == opAcquire && match(o) {
 			return true

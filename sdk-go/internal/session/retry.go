@@ -1,17 +1,22 @@
-package holdfast
+package session
 
-import "time"
+import (
+	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
+)
 
 // This file decides what happens to operations after an error. A retry keeps its request ID.
 
 // batchFailedLocked handles the failure of a whole Execute call.
-func (s *session) batchFailedLocked(ops []*op, err error) {
+func (s *Session) batchFailedLocked(ops []*op, err error) {
 	switch {
-	case reasonOf(err) == ErrRateLimited:
+	case reasonOf(err) == apierror.RateLimited:
 		s.throttleLocked(ops, asError(err))
 	case retryable(err):
 		s.retryLocked(ops, err)
-	case reasonOf(err) == ErrUnauthenticated:
+	case reasonOf(err) == apierror.Unauthenticated:
 		s.unauthenticatedLocked(ops, err)
 	case len(ops) > 1: // resend them one by one, to find out which of them caused the error
 		for _, o := range ops {
@@ -24,16 +29,16 @@ func (s *session) batchFailedLocked(ops []*op, err error) {
 }
 
 // opFailedLocked handles the error that is the result of one operation.
-func (s *session) opFailedLocked(o *op, err *Error) {
+func (s *Session) opFailedLocked(o *op, err *apierror.Error) {
 	switch {
 	case o.finished:
-	case err.Reason == ErrRateLimited:
+	case err.Reason == apierror.RateLimited:
 		s.throttleLocked([]*op{o}, err)
-	case retryable(err):
+	case err.Retryable():
 		s.retryLocked([]*op{o}, err)
-	case err.Reason == ErrPermissionDenied, err.Reason == ErrQuotaExceeded && o.acquires():
+	case err.Reason == apierror.PermissionDenied, err.Reason == apierror.QuotaExceeded && o.acquires():
 		s.rejectLocked(o, stripBatchPath(err)) // these say nothing about earlier attempts
-	case err.Reason != ErrStaleRequest:
+	case err.Reason != apierror.StaleRequest:
 		s.finishLocked(o, stripBatchPath(err))
 	case s.throttled[o.id] == o && !o.mayBeApplied() && !o.abandoned:
 		s.renumberLocked(o)
@@ -60,10 +65,10 @@ func (o *op) mayBeApplied() bool { return o.uncertain || o.waiting }
 
 // throttleLocked handles RATE_LIMITED (HF-11.18). Acquires back off outside the ID window, so that they
 // delay nothing else. Operations that merely shared their call are resent immediately, without them.
-func (s *session) throttleLocked(ops []*op, err *Error) {
+func (s *Session) throttleLocked(ops []*op, err *apierror.Error) {
 	var acquires, others []*op
 	for _, o := range ops {
-		o.uncertain = o.uncertain || err.cause != nil // only Holdfast's own rejection guarantees no effect
+		o.uncertain = o.uncertain || err.Cause != nil // only Holdfast's own rejection guarantees no effect
 		switch {
 		case o.finished:
 		case o.acquires():
@@ -83,7 +88,7 @@ func (s *session) throttleLocked(ops []*op, err *Error) {
 
 // renumberLocked resubmits a throttled operation whose ID has left the server's deduplication window.
 // This is safe because none of its attempts was applied.
-func (s *session) renumberLocked(o *op) {
+func (s *Session) renumberLocked(o *op) {
 	delete(s.throttled, o.id)
 	s.unfinished.remove(o)
 	o.id = 0
@@ -91,7 +96,7 @@ func (s *session) renumberLocked(o *op) {
 }
 
 // unauthenticatedLocked fails new requests, and keeps the rest for a corrected credential (HF-11.16).
-func (s *session) unauthenticatedLocked(ops []*op, err error) {
+func (s *Session) unauthenticatedLocked(ops []*op, err error) {
 	var kept []*op
 	for _, o := range ops {
 		if o.mandatory() || o.waiting {
@@ -104,10 +109,10 @@ func (s *session) unauthenticatedLocked(ops []*op, err error) {
 }
 
 // retryLocked puts ops back at the front of the queue and suspends sending for a backoff.
-func (s *session) retryLocked(ops []*op, err error) {
+func (s *Session) retryLocked(ops []*op, err error) {
 	for _, o := range ops {
 		o.lastErr, o.uncertain = err, true
-		if o.unknownErr == nil && asError(err).unknown {
+		if o.unknownErr == nil && transport.LeavesOutcomeUnknown(asError(err)) {
 			o.unknownErr = err
 		}
 	}
@@ -126,7 +131,7 @@ func (s *session) retryLocked(ops []*op, err error) {
 }
 
 // retryLaterLocked retries ops after their own backoff, without delaying other operations.
-func (s *session) retryLaterLocked(ops []*op, err error) {
+func (s *Session) retryLaterLocked(ops []*op, err error) {
 	if len(ops) == 0 {
 		return
 	}
@@ -156,7 +161,7 @@ func (s *session) retryLaterLocked(ops []*op, err error) {
 
 // chargeWaitLocked counts the delay of a parked acquire against its wait limit. If nothing remains, the
 // acquire fails with err when the limit expires.
-func (s *session) chargeWaitLocked(o *op, delay time.Duration, err error) {
+func (s *Session) chargeWaitLocked(o *op, delay time.Duration, err error) {
 	remaining := o.waitEnd - s.elapsed()
 	if remaining > delay {
 		o.wait = max(remaining-delay, time.Millisecond)
@@ -173,7 +178,7 @@ func (s *session) chargeWaitLocked(o *op, delay time.Duration, err error) {
 // rejectLocked handles a non-retryable rejection that the server has not recorded. A mandatory
 // operation must outlast it, because a credential or proxy may be corrected. Any other fails, and is
 // also cancelled in the background if it may have taken effect.
-func (s *session) rejectLocked(o *op, err error) {
+func (s *Session) rejectLocked(o *op, err error) {
 	switch {
 	case o.finished:
 	case o.mandatory():
@@ -187,7 +192,7 @@ func (s *session) rejectLocked(o *op, err error) {
 	}
 }
 
-func (s *session) requeueLocked(ops []*op) {
+func (s *Session) requeueLocked(ops []*op) {
 	var requeued []*op
 	for _, o := range ops {
 		if !o.finished && !o.enqueued {

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"context"
@@ -8,36 +8,36 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// hold is the client's record of one grant. A re-entrant acquire creates another Handle for the
-// same hold. The first group of fields is immutable; the others are guarded by session.mu.
+// hold is the client's record of one grant. A re-entrant acquire creates another Reference for the
+// same hold. The first group of fields is immutable; the others are guarded by Session.mu.
 type hold struct {
-	s     *session
-	owner *owner
+	s     *Session
+	owner *Owner
 	id    int64
 	name  string // label for error messages, from the original claims
 
 	lossCtx       context.Context // cancelled on loss but not on release; created on demand
 	cancelLossCtx context.CancelCauseFunc
-	lostChans     []chan struct{}      // the Lost channels of unreleased handles
-	subscribers   map[*Handle]struct{} // handles whose contexts are cancelled on loss
-	convertPermit chan struct{}        // binary semaphore that serializes conversions; created on demand
+	lostChans     []chan struct{}         // the Lost channels of unreleased references
+	subscribers   map[*Reference]struct{} // references whose contexts are cancelled on loss
+	convertPermit chan struct{}           // binary semaphore that serializes conversions; created on demand
 
 	token          int64
 	claims         []Claim
-	claimsAt       Stamp // stamp of the response that reported claims
-	refs           int   // number of unreleased handles
-	abandoned      int   // how many of refs have become unreachable
-	depth          int   // number of releases that the server expects; at most refs
-	released       bool  // the last handle was released; the RPC may still be in flight
+	claimsAt       logPosition // of the response that reported claims
+	refs           int         // number of unreleased references
+	abandoned      int         // how many of refs have become unreachable
+	depth          int         // number of releases that the server expects; at most refs
+	released       bool        // the last reference was released; the RPC may still be in flight
 	converting     bool
 	warned         bool  // it has been logged as the blocker of an acquire
 	reentered      bool  // the server granted a re-entry since the last conversion began
-	heapPos        int32 // 1-based position in session.timed; 0 if absent
+	heapPos        int32 // 1-based position in Session.timed; 0 if absent
 	leaseMS        int64 // this and maxHoldMS are deadlines in cluster time; 0 means none
 	maxHoldMS      int64
 	grantedAt      uint64 // log index
 	unverifiedUpTo uint64 // loss events up to this log index may have been missed; 0 if none
-	lost           *LostError
+	lost           *Loss
 	indexed        []Claim // its keys in holdIndex.byName; nil if unindexed
 
 	notice           *v1.ReleaseNotice // the most urgent release request; nil if there is none
@@ -47,16 +47,18 @@ type hold struct {
 	inheritors    map[*hold]bool // held children that share its token
 }
 
-// acquireAlloc combines the objects that an acquire may need into one allocation. owner and hold
-// stay unused if the acquire has an existing owner or re-enters a grant. The handle is not part of it, because
-// the session would then keep the handle reachable (HF-11.37).
-type acquireAlloc struct {
-	owner owner
-	hold  hold
+// logPosition identifies a command in the replicated log.
+type logPosition struct {
+	index  uint64
+	offset uint32
+}
+
+func (p logPosition) before(other logPosition) bool {
+	return p.index < other.index || p.index == other.index && p.offset < other.offset
 }
 
 // addGrantLocked records a grant for o. It creates a hold, or adds a reference to an existing one.
-func (s *session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
+func (s *Session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 	if h := s.holds[g.GetId()]; h != nil {
 		h.refs++
 		h.depth++
@@ -64,7 +66,11 @@ func (s *session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 		h.updateLocked(g, stamp)
 		return h
 	}
-	h := o.hold
+	h := &o.owner.first
+	if h.s != nil {
+		h = new(hold)
+	}
+	o.created = true
 	h.s, h.owner, h.id, h.name = s, o.owner, g.GetId(), o.label
 	h.claims = o.claims // the response omits the claims if the grant has already ended
 	h.refs, h.depth, h.grantedAt = 1, 1, stamp.GetIndex()
@@ -99,7 +105,7 @@ func (h *hold) lossContextLocked() context.Context {
 	if h.lossCtx == nil {
 		h.lossCtx, h.cancelLossCtx = context.WithCancelCause(context.Background())
 		if h.lost != nil {
-			h.cancelLossCtx(h.lost)
+			h.cancelLossCtx(h.lost.exported)
 		}
 	}
 	return h.lossCtx
@@ -122,10 +128,10 @@ func (h *hold) updateLocked(g *v1.Grant, stamp *v1.Stamp) {
 		return
 	}
 	h.token = max(h.token, g.GetToken())
-	if asOf := stampFromProto(stamp); len(g.GetClaims()) > 0 && !asOf.before(h.claimsAt) {
+	if asOf := (logPosition{stamp.GetIndex(), stamp.GetOffset()}); len(g.GetClaims()) > 0 && !asOf.before(h.claimsAt) {
 		h.claimsAt = asOf
 		if !sameClaims(h.claims, g.GetClaims()) {
-			h.claims = claimsFromProto(g.GetClaims())
+			h.claims = mapSlice(g.GetClaims(), claimFromProto)
 		}
 	}
 	h.leaseMS = max(h.leaseMS, g.GetDeadlines().GetLeaseMs())
@@ -155,7 +161,7 @@ func (h *hold) coversLocked(claims []Claim) bool {
 	for _, want := range claims {
 		covered := false
 		for _, have := range h.claims {
-			covered = covered || have.Name == want.Name && have.Mode.covers(want.Mode)
+			covered = covered || have.Name == want.Name && covers(have.Mode, want.Mode)
 		}
 		if !covered || want.Take != 0 {
 			return false
@@ -191,7 +197,7 @@ func earlierDeadline(a, b int64) int64 {
 	return max(a, b)
 }
 
-// checkLocked returns a *LostError if the hold is lost. It reads the clock, so it detects expiry
+// checkLocked returns the exported loss if the hold is lost. It reads the clock, so it detects expiry
 // even if no timer has fired yet (HF-11.2).
 func (h *hold) checkLocked() error {
 	for _, parent := range h.inheritedFrom {
@@ -199,7 +205,7 @@ func (h *hold) checkLocked() error {
 	}
 	h.expireLocked()
 	if h.lost != nil {
-		return h.lost
+		return h.lost.exported
 	}
 	return nil
 }
@@ -220,25 +226,26 @@ func (h *hold) expireLocked() {
 	}
 }
 
-// markLostLocked permanently marks the hold as lost, and notifies its handles and the holds that
+// markLostLocked permanently marks the hold as lost, and notifies its references and the holds that
 // inherited its token.
-func (h *hold) markLostLocked(reason LostReason, detail string) {
+func (h *hold) markLostLocked(reason LossReason, detail string) {
 	if h.lost != nil || h.released {
 		return
 	}
-	h.lost = &LostError{Name: h.name, Token: h.token, Reason: reason, Detail: detail}
+	h.lost = &Loss{Name: h.name, Token: h.token, Reason: reason, Detail: detail}
+	h.lost.exported = h.s.cfg.Export(h.lost)
 	h.s.pendingReleases[h.id] = h.depth
 	h.removeLocked()
 	for subscriber := range h.subscribers {
-		subscriber.cancelLocked(h.lost)
+		subscriber.cancelLocked(h.lost.exported)
 	}
 	for _, lost := range h.lostChans {
 		close(lost)
 	}
 	if h.cancelLossCtx != nil {
-		h.cancelLossCtx(h.lost)
+		h.cancelLossCtx(h.lost.exported)
 	}
-	h.s.c.telemetry.recordLoss(reason)
+	h.s.cfg.OnLoss(reason)
 	for child := range h.inheritors {
 		child.inheritLossLocked(h)
 	}
@@ -247,12 +254,12 @@ func (h *hold) markLostLocked(reason LostReason, detail string) {
 // notHeldLocked marks the hold as lost after a NOT_HOLDER error. The server usually no longer knows
 // the reason. A hold that is still valid locally cannot have expired (HF-2.6), so it must have been
 // revoked.
-func (h *hold) notHeldLocked(ended EndReason) {
-	if ended == "" && h.checkLocked() == nil {
+func (h *hold) notHeldLocked(ended v1.EndReason) {
+	if ended == v1.EndReason_END_REASON_UNSPECIFIED && h.checkLocked() == nil {
 		h.markLostLocked(LostRevoked, "")
 		return
 	}
-	h.markLostLocked(lostReasonOf(ended), "")
+	h.markLostLocked(lostReasonFromProto(ended), "")
 }
 
 // removeLocked removes the hold from the indexes of its session, owner and parents.
@@ -264,33 +271,6 @@ func (h *hold) removeLocked() {
 	h.s.notifyCloseLocked()
 	for _, parent := range h.inheritedFrom {
 		delete(parent.inheritors, h)
-	}
-}
-
-// awaitRelease waits for a release to finish, and returns nil if it did. Even if ctx is done, it
-// waits until 5s after the release was submitted (HF-11.9).
-func (s *session) awaitRelease(ctx context.Context, o *op, timeout time.Duration) error {
-	if ctx.Done() == nil {
-		<-o.wake
-	} else if !awaitSignal(ctx, o.wake) && !s.awaitGracePeriod(o, timeout) {
-		return context.Canceled
-	}
-	if o.timedOut {
-		return context.DeadlineExceeded
-	}
-	return nil
-}
-
-// awaitGracePeriod waits for the rest of the grace period, and reports whether the caller was
-// woken.
-func (s *session) awaitGracePeriod(o *op, timeout time.Duration) bool {
-	grace := time.NewTimer(o.deadline - timeout + releaseGrace - s.elapsed())
-	defer grace.Stop()
-	select {
-	case <-o.wake:
-		return true
-	case <-grace.C:
-		return s.stopWaiting(o)
 	}
 }
 
@@ -318,16 +298,17 @@ func (h *hold) unrefInBackgroundLocked(unused bool) {
 	}
 }
 
-func releaseOp(own *owner, grantID int64, name string) *op {
-	o := own.s.c.ops.get()
+func releaseOp(own *Owner, grantID int64, name string) *op {
+	o := own.s.ops.get()
 	o.kind, o.owner, o.label, o.grant = opRelease, own, name, grantID
 	return o
 }
 
-func (h *hold) renew(ctx context.Context, cfg *acquireConfig, trace *traceContext) error {
+func (h *hold) renew(ctx context.Context, cfg *Options, trace *Trace) error {
 	o, s := renewOp(h), h.s
 	o.cfg, o.trace = cfg, trace
-	if err := s.execute(ctx, o, s.c.responseTimeout(ctx, &acquireConfig{hasLimit: true})); err != nil {
+	noWait := Options{HasLimit: true}
+	if err := s.execute(ctx, o, noWait.ResponseTimeout(ctx, s.cfg.CallTimeout)); err != nil {
 		return err
 	}
 	return o.err
@@ -335,4 +316,36 @@ func (h *hold) renew(ctx context.Context, cfg *acquireConfig, trace *traceContex
 
 func renewOp(hd *hold) *op {
 	return &op{kind: opRenew, owner: hd.owner, label: hd.name, hold: hd, grant: hd.id, cfg: &noOptions}
+}
+
+// inherit ties the hold to the parents whose token it shares, so that it is lost with them.
+func (h *hold) inherit(around []*Reference) {
+	if len(around) == 0 {
+		return
+	}
+	h.s.lock()
+	defer h.s.unlock()
+	for _, r := range around {
+		parent := r.hold
+		if parent.token != h.token || h.lost != nil || parent.inheritors[h] {
+			continue
+		}
+		if parent.lost != nil {
+			h.inheritLossLocked(parent)
+			return
+		}
+		if parent.inheritors == nil {
+			parent.inheritors = map[*hold]bool{}
+		}
+		parent.inheritors[h] = true
+		h.inheritedFrom = append(h.inheritedFrom, parent)
+	}
+}
+
+// inheritLossLocked marks the hold as lost with a parent, and releases its grant, which the server would otherwise keep.
+func (h *hold) inheritLossLocked(parent *hold) {
+	h.markLostLocked(parent.lost.Reason, parent.lost.Detail)
+	if h.s.ended == nil {
+		h.s.releasePendingLocked(h.owner, h.id, h.name)
+	}
 }

@@ -1,4 +1,15 @@
-package holdfast
+// Package session is the client side of a server session. It batches operations, renews the session and
+// tracks grants (HF-11.1 to HF-11.6). It knows nothing of package holdfast, which uses it through three types:
+//
+//	Session    is opened, drained and closed, and creates owners
+//	Owner      acquires a grant from the server, or re-enters one without an RPC
+//	Reference  is one acquire's share of a grant, which it checks, renews, converts and releases
+//
+// All three are safe for concurrent use. A grant is released with its last reference, so a caller that keeps
+// one can hand out others.
+//
+// Errors are of type *Interrupted, *Refusal or *apierror.Error, or come from transport.Retry or Config.Export.
+package session
 
 import (
 	"context"
@@ -9,18 +20,42 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
-// session is the client side of one server session: its deadline, grants and operations. It runs
+// Config configures a Session. Namespace, Metadata and SafetyMargin are optional.
+type Config struct {
+	Namespace    string
+	Metadata     string
+	TTL          time.Duration
+	SafetyMargin time.Duration // subtracted from every deadline
+	CallTimeout  time.Duration
+	Clock        clock.Clock
+
+	Logger   *slog.Logger
+	Warnings func() *slog.Logger // for likely bugs in the program
+
+	// Context bounds the life of the session's goroutines, which Go starts.
+	Context context.Context
+	Go      func(func())
+
+	// Export converts an error that reaches the application without being returned to the API first, such as
+	// the cause of a context or the text of a log record. It is called once for each *Loss.
+	// Export and OnLoss may run under the session's mutex, so they must not use the session.
+	Export func(error) error
+	// OnLoss is called for each grant that is lost.
+	OnLoss func(LossReason)
+}
+
+// Session is the client side of one server session: its deadline, grants and operations. It runs
 // the goroutines keepAlive, eventLoop and up to two of sendLoop, and a timer calls checkDeadlines.
 //
-// mu guards the fields below it, and the session's ops, holds, owners and handles. It is locked
-// after Client.mu, and before runScope.mu and the transport's mutexes. It is never held during an
-// RPC.
-type session struct {
-	c         *Client
+// mu guards the fields below it, and the session's ops, holds, owners and references. It is locked
+// after the API's mutexes and before those of the transport. It is never held during an RPC.
+type Session struct {
+	cfg       Config
 	transport *transport.Transport // of the cluster that opened the session; it follows no redirects
 	clusterID string
 	clock     clock.Clock
@@ -63,20 +98,21 @@ type session struct {
 	pruneDowngradesAt int
 
 	collected collectedHandles
+	ops       opPool
 
 	batcher
 	eventState
 }
 
-// openSession opens a session and starts its goroutines. All retries use the same nonce, so a lost
+// Open opens a session and starts its goroutines. All retries use the same nonce, so a lost
 // response does not create a second session (HF-7.4).
-func openSession(ctx context.Context, c *Client) (*session, error) {
-	req := &v1.OpenSessionRequest{Namespace: c.cfg.namespace, Ttl: durationToProto(c.cfg.ttl),
-		Metadata: c.cfg.metadata, Nonce: newNonce()}
+func Open(ctx context.Context, router transport.Target, cfg Config) (*Session, error) {
+	req := &v1.OpenSessionRequest{Namespace: cfg.Namespace, Ttl: durationToProto(cfg.TTL),
+		Metadata: cfg.Metadata, Nonce: NewNonce()}
 	opts := transport.CallOptions{Pool: transport.ControlPool, Timeout: transport.AttemptTimeout, StartsWork: true, Sticky: true}
-	clock.Sleep(ctx, c.router.Current().Throttle.Remaining()) // a previous attempt may have been refused
+	clock.Sleep(ctx, router.Current().Throttle.Remaining()) // a previous attempt may have been refused
 	var home *transport.Transport
-	resp, timing, err := callWithRetry(ctx, c.router, opts, "open session",
+	resp, timing, err := transport.Retry(ctx, router, opts,
 		func(ctx context.Context, svc *transport.Services) (*v1.OpenSessionResponse, error) {
 			home = svc.Transport()
 			return svc.Session().OpenSession(ctx, req)
@@ -84,7 +120,7 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{c: c, transport: home, clusterID: resp.GetCluster().GetClusterId(), clock: c.cfg.clock,
+	s := &Session{cfg: cfg, transport: home, clusterID: resp.GetCluster().GetClusterId(), clock: cfg.Clock,
 		id: resp.GetSessionId(), ttl: resp.GetTtl().AsDuration(),
 		epoch:       resp.GetCluster().GetEpoch(),
 		atRisk:      make(chan struct{}),
@@ -96,24 +132,47 @@ func openSession(ctx context.Context, c *Client) (*session, error) {
 	s.responded = make(chan struct{}, 1)
 	s.start = time.Now()
 	if s.ttl <= 0 {
-		s.ttl = c.cfg.ttl
+		s.ttl = cfg.TTL
 	}
-	s.ctx, s.cancel = context.WithCancel(c.ctx)
+	s.ctx, s.cancel = context.WithCancel(cfg.Context)
 	s.rtt = min(timing.RTT, s.ttl/10) // the first call also had to connect (HF-11.2)
 	s.anchorLocked(timing, resp.GetStamp(), resp.GetDeadlines())
 	s.lock()
 	s.checkTimer = time.AfterFunc(0, s.checkDeadlines)
 	s.unlock()
-	c.wg.Go(s.keepAlive)
-	c.wg.Go(s.eventLoop)
+	cfg.Go(s.keepAlive)
+	cfg.Go(s.eventLoop)
 	return s, nil
+}
+
+// ID returns the server's ID of the session.
+func (s *Session) ID() uint64 { return s.id }
+
+// Throttle returns the pause that the session's cluster has requested (HF-11.18).
+func (s *Session) Throttle() *transport.Throttle { return &s.transport.Throttle }
+
+// Err returns nil while the session is live, and then the error of all further operations.
+func (s *Session) Err() error {
+	if !s.done.Load() {
+		return nil
+	}
+	s.lock()
+	defer s.unlock()
+	return s.ended
+}
+
+// AtRisk returns a channel that is closed while a renewal is overdue. A renewal then replaces it.
+func (s *Session) AtRisk() <-chan struct{} {
+	s.lock()
+	defer s.unlock()
+	return s.atRisk
 }
 
 // lock and unlock must be used instead of s.mu. unlock wakes callers after releasing the mutex, so
 // that they do not immediately block on it.
-func (s *session) lock() { s.mu.Lock() }
+func (s *Session) lock() { s.mu.Lock() }
 
-func (s *session) unlock() {
+func (s *Session) unlock() {
 	wakeups := s.wakeups
 	s.wakeups = nil
 	s.mu.Unlock()
@@ -122,20 +181,14 @@ func (s *session) unlock() {
 	}
 }
 
-func (s *session) hasEnded() bool {
-	s.lock()
-	defer s.unlock()
-	return s.ended != nil
-}
-
 // logLocked logs in a goroutine, so that a blocked handler cannot delay renewals or loss
 // notifications.
-func (s *session) logLocked(level slog.Level, message string, args ...any) {
-	s.c.wg.Go(func() { s.c.log.With("session", s.id).Log(context.Background(), level, message, args...) })
+func (s *Session) logLocked(level slog.Level, message string, args ...any) {
+	s.cfg.Go(func() { s.cfg.Logger.With("session", s.id).Log(context.Background(), level, message, args...) })
 }
 
 // checkSessionError marks the session as lost if an RPC error shows that it no longer exists.
-func (s *session) checkSessionError(err error) {
+func (s *Session) checkSessionError(err error) {
 	e := asError(err)
 	if e == nil {
 		return
@@ -143,16 +196,23 @@ func (s *session) checkSessionError(err error) {
 	s.lock()
 	defer s.unlock()
 	switch e.Reason {
-	case ErrSessionExpired:
+	case apierror.SessionExpired:
 		s.endedByServerLocked(e.Ended, e.Message)
-	case ErrSessionNotFound:
+	case apierror.SessionNotFound:
 		s.markLostLocked(LostForked, e.Message, false)
+	}
+}
+
+// ObserveEpoch is checkEpoch for the response to a call outside the session, which may come from another cluster.
+func (s *Session) ObserveEpoch(ref *v1.ClusterRef) {
+	if s.clusterID == ref.GetClusterId() {
+		s.checkEpoch(ref)
 	}
 }
 
 // checkEpoch marks the session as lost if the cluster has been restored since it was opened
 // (HF-6.2).
-func (s *session) checkEpoch(ref *v1.ClusterRef) {
+func (s *Session) checkEpoch(ref *v1.ClusterRef) {
 	if ref.GetClusterId() == "" || ref.GetEpoch() <= s.epoch {
 		return
 	}
@@ -161,47 +221,32 @@ func (s *session) checkEpoch(ref *v1.ClusterRef) {
 	s.markLostLocked(LostForked, fmt.Sprintf("the cluster was restored and is now in epoch %d", ref.GetEpoch()), false)
 }
 
-// lostReasonOf is lostReasonFromProto for the public EndReason.
-func lostReasonOf(ended EndReason) LostReason {
-	return lostReasonFromProto(v1.EndReason(v1.EndReason_value["END_REASON_"+string(ended)]))
-}
-
 // endedByServerLocked handles the server's report that the session has ended.
-func (s *session) endedByServerLocked(ended EndReason, detail string) {
-	if ended != endedMoved {
-		s.markLostLocked(lostReasonOf(ended), detail, false)
+func (s *Session) endedByServerLocked(ended v1.EndReason, detail string) {
+	if ended != v1.EndReason_END_REASON_MOVED {
+		s.markLostLocked(lostReasonFromProto(ended), detail, false)
 	} else if s.ended == nil {
 		const moved = "the namespace is moving to another cluster"
-		s.endLocked(&Error{Reason: ErrSessionExpired, Ended: ended,
+		s.endLocked(&apierror.Error{Reason: apierror.SessionExpired, Ended: ended,
 			Message: fmt.Sprintf("session %d has ended: %s", s.id, moved)}, LostRevoked, moved)
 		s.logLocked(slog.LevelInfo, moved)
 	}
 }
 
-// endedMoved is the end reason of the sessions of a namespace that leaves its cluster (HF-11.31).
-const endedMoved EndReason = "MOVED"
-
-func endedByMove(err error) bool {
-	return reasonOf(err) == ErrSessionExpired && asError(err).Ended == endedMoved
-}
-
-// expiredIdle reports whether err is the expiry of a session that held no lock (HF-11.40).
-func expiredIdle(err error) bool { return reasonOf(err) == ErrSessionExpired && asError(err).idle }
-
 // markLostLocked ends the session permanently. With notifyServer it also abandons the session at
 // the server, so that waiters need not wait for its TTL (HF-11.3).
-func (s *session) markLostLocked(reason LostReason, detail string, notifyServer bool) {
+func (s *Session) markLostLocked(reason LossReason, detail string, notifyServer bool) {
 	if s.ended != nil {
 		return
 	}
-	s.endLocked(&Error{Reason: ErrSessionExpired, idle: reason == LostExpired && len(s.holds) == 0,
+	s.endLocked(&apierror.Error{Reason: apierror.SessionExpired, Idle: reason == LostExpired && len(s.holds) == 0,
 		Message: fmt.Sprintf("session %d is lost: %s: %s", s.id, reason, detail)}, reason, detail)
 	if reason != LostClosed {
 		s.logLocked(slog.LevelError, "session is lost", "reason", reason, "detail", detail)
 	}
 	if notifyServer {
-		s.c.wg.Go(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), releaseGrace) // not c.ctx: Close must let it finish
+		s.cfg.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), ReleaseGrace) // not cfg.Context: closing the client must let it finish
 			defer cancel()
 			_ = s.closeAtServer(ctx, true) // on failure, the session expires with its TTL
 		})
@@ -210,7 +255,7 @@ func (s *session) markLostLocked(reason LostReason, detail string, notifyServer 
 
 // endLocked ends the session locally: its holds are lost, its operations fail with err, and its
 // goroutines stop.
-func (s *session) endLocked(err error, reason LostReason, detail string) {
+func (s *Session) endLocked(err error, reason LossReason, detail string) {
 	s.ended = err
 	s.done.Store(true)
 	for _, h := range s.holds {
@@ -219,53 +264,4 @@ func (s *session) endLocked(err error, reason LostReason, detail string) {
 	s.failAllLocked(err)
 	s.checkTimer.Stop()
 	s.cancel()
-}
-
-// close ends the session locally and at the server, which releases its grants.
-func (s *session) close(ctx context.Context) error {
-	ctx, cancel := withReleaseGrace(ctx, s.c.cfg.callTimeout)
-	defer cancel()
-	s.lock()
-	s.settleLocked()
-	ended := s.ended != nil
-	if !ended {
-		s.endLocked(errClosed(), LostClosed, "the client was closed")
-	}
-	s.unlock()
-	if ended {
-		return nil
-	}
-	return s.closeAtServer(ctx, false)
-}
-
-func (s *session) closeAtServer(ctx context.Context, abandon bool) error {
-	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
-		Timeout: transport.AttemptTimeout}
-	req := &v1.CloseSessionRequest{SessionId: s.id, Abandon: abandon}
-	_, _, err := callWithRetry(ctx, s.transport, opts, fmt.Sprintf("close session %d", s.id),
-		func(ctx context.Context, svc *transport.Services) (*v1.CloseSessionResponse, error) {
-			return svc.Session().CloseSession(ctx, req)
-		})
-	switch reasonOf(err) {
-	case ErrSessionExpired, ErrSessionNotFound:
-		return nil // already ended
-	}
-	return err
-}
-
-// withReleaseGrace returns a context for a release. It ignores the cancellation of ctx for the
-// first 5s (HF-11.9), and expires after timeout or 5s, whichever is longer.
-func withReleaseGrace(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(timeout, releaseGrace))
-	grace, expire := context.WithCancelCause(grace)
-	start := time.Now()
-	stop := context.AfterFunc(ctx, func() {
-		if clock.Sleep(grace, releaseGrace-time.Since(start)) {
-			expire(context.DeadlineExceeded)
-		}
-	})
-	return grace, func() {
-		stop()
-		cancel()
-	}
 }

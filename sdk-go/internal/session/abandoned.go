@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"fmt"
@@ -12,13 +12,13 @@ import (
 // session therefore keeps the lock for as long as it had promised to, and no longer (HF-11.37).
 //
 // A handle whose loss is observed never counts as abandoned, because a goroutine that waits on a channel does not
-// keep the handle reachable. Handle.Lost stops the cleanup, and a hold refers to the handles that have a context.
+// keep the handle reachable. Reference.Lost stops the cleanup, and a hold refers to the handles that have a context.
 
 // abandonedHandle is what remains of a collected handle. It must not refer to the handle.
 type abandonedHandle struct {
 	hold      *hold
 	lockDelay time.Duration
-	callers   [2]uintptr // of Acquire or TryAcquire; the first is in this package for a campaign
+	callers   [2]uintptr // of Acquire or TryAcquire; the first is in the SDK for a campaign
 }
 
 // collectedHandles passes handles from the runtime's goroutine to checkDeadlines. The session's timers and
@@ -36,23 +36,24 @@ func (c *collectedHandles) take() []abandonedHandle {
 	return handles
 }
 
-// detectAbandonment must be called by acquirePlain.
-func (h *Handle) detectAbandonment(lockDelay time.Duration) {
-	a := abandonedHandle{hold: h.hold, lockDelay: lockDelay}
-	runtime.Callers(4, a.callers[:])
-	cleanup := runtime.AddCleanup(h, func(a abandonedHandle) {
+// DetectAbandonment schedules the release of r if it is garbage collected. The warning names the caller that is
+// skip frames above the caller of DetectAbandonment.
+func (r *Reference) DetectAbandonment(lockDelay time.Duration, skip int) {
+	a := abandonedHandle{hold: r.hold, lockDelay: lockDelay}
+	runtime.Callers(2+skip, a.callers[:])
+	cleanup := runtime.AddCleanup(r, func(a abandonedHandle) {
 		c := &a.hold.s.collected
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.handles = append(c.handles, a)
 	}, a)
-	h.hold.s.lock()
-	defer h.hold.s.unlock()
-	h.cleanup = cleanup
+	r.hold.s.lock()
+	defer r.hold.s.unlock()
+	r.cleanup = cleanup
 }
 
 // expireAbandonedLocked logs the collected handles, and schedules their release for when the session would expire.
-func (s *session) expireAbandonedLocked() {
+func (s *Session) expireAbandonedLocked() {
 	for _, a := range s.collected.take() {
 		h := a.hold
 		if h.lost != nil {

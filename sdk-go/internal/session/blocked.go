@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"slices"
@@ -13,7 +13,7 @@ const (
 
 // warnIfBlockedLocked logs the acquires that have long been waiting for a handle of this session
 // (HF-11.5). The server cannot tell whether such a wait is a deadlock. Each acquire is examined once.
-func (s *session) warnIfBlockedLocked(now time.Duration) {
+func (s *Session) warnIfBlockedLocked(now time.Duration) {
 	if now < s.nextBlockedCheck {
 		return
 	}
@@ -26,8 +26,8 @@ func (s *session) warnIfBlockedLocked(now time.Duration) {
 		o.warnAt = 0
 		checks += len(s.holds)
 		for _, h := range s.holds {
-			if h.warned || h.owner == o.owner || !mayConflict(h.claims, o.claims) ||
-				slices.ContainsFunc(o.cfg.listed, func(g listedGrant) bool { return g.hold == h }) {
+			if h.warned || h.owner == o.owner || !MayConflict(h.claims, o.claims) ||
+				slices.ContainsFunc(o.cfg.Around, func(r *Reference) bool { return r.hold == h }) {
 				continue
 			}
 			h.warned = true
@@ -39,6 +39,6 @@ func (s *session) warnIfBlockedLocked(now time.Duration) {
 }
 
 // warnLocked is logLocked for a likely bug in the program. Without a logger, it uses the default one.
-func (s *session) warnLocked(message string, args ...any) {
-	s.c.wg.Go(func() { s.c.warnings().With("session", s.id).Warn("holdfast: "+message, args...) })
+func (s *Session) warnLocked(message string, args ...any) {
+	s.cfg.Go(func() { s.cfg.Warnings().With("session", s.id).Warn("holdfast: "+message, args...) })
 }

@@ -1,4 +1,4 @@
-package holdfast
+package fakecluster
 
 import (
 	"context"
@@ -12,12 +12,12 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// This file implements the lock table of fakeCluster.
+// This file implements the lock table of Cluster.
 
-func (f *fakeCluster) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	stamp := f.advance()
+func (f *Cluster) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	stamp := f.Advance()
 	f.executed = append(f.executed, proto.CloneOf(r))
 	s, err := f.touchSession(r.GetSessionId())
 	if err != nil {
@@ -26,7 +26,7 @@ func (f *fakeCluster) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.Exec
 	for i, o := range r.GetOperations() {
 		a := o.GetAcquire()
 		if a != nil && a.GetName() == "" && len(a.GetClaims()) == 0 {
-			return nil, wireError(connect.CodeInvalidArgument, &v1.Error{
+			return nil, WireError(connect.CodeInvalidArgument, &v1.Error{
 				Reason:  v1.ErrorReason_ERROR_REASON_INVALID_NAME,
 				Field:   fmt.Sprintf("operations[%d].acquire.name", i),
 				Message: fmt.Sprintf("operations[%d].acquire.name: missing; give name or claims", i)})
@@ -39,7 +39,7 @@ func (f *fakeCluster) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.Exec
 	return out, nil
 }
 
-func (f *fakeCluster) apply(session uint64, s *fakeSession, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
+func (f *Cluster) apply(session uint64, s *fakeSession, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
 	if c := o.GetCancel(); c != nil {
 		return f.cancel(s, c.GetRequestId(), stamp)
 	}
@@ -64,13 +64,13 @@ func (f *fakeCluster) apply(session uint64, s *fakeSession, o *v1.Operation, sta
 
 // replay returns a cached result. Like the real server, it reports only the ID and token of an
 // ended grant.
-func (f *fakeCluster) replay(cached *v1.OperationResult) *v1.OperationResult {
+func (f *Cluster) replay(cached *v1.OperationResult) *v1.OperationResult {
 	again := proto.CloneOf(cached)
-	if g := again.GetAcquire().GetGrant(); g != nil && f.grants[g.GetId()] == nil {
+	if g := again.GetAcquire().GetGrant(); g != nil && f.Grants[g.GetId()] == nil {
 		again.GetAcquire().Grant = &v1.Grant{Id: g.GetId(), Token: g.GetToken()}
 		again.GetAcquire().Ended = v1.EndReason_END_REASON_REVOKED
 	}
-	if g := again.GetConvert().GetGrant(); g != nil && f.grants[g.GetId()] == nil {
+	if g := again.GetConvert().GetGrant(); g != nil && f.Grants[g.GetId()] == nil {
 		again.GetConvert().Grant = &v1.Grant{Id: g.GetId(), Token: g.GetToken()}
 		again.GetConvert().Ended = v1.EndReason_END_REASON_REVOKED
 	}
@@ -78,13 +78,13 @@ func (f *fakeCluster) replay(cached *v1.OperationResult) *v1.OperationResult {
 }
 
 // applyNew executes an operation that is not a retry.
-func (f *fakeCluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
+func (f *Cluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.Operation, stamp *v1.Stamp) *v1.OperationResult {
 	w := &fakeWait{session: session, request: id, acquire: o.GetAcquire(), convert: o.GetConvert()}
 	switch {
 	case o.GetAcquire() != nil:
-		for gid, g := range f.grants {
+		for gid, g := range f.Grants {
 			if g.session == session && g.owner == o.GetAcquire().GetOwner() && f.covered(g, o.GetAcquire()) {
-				g.depth++
+				g.Depth++
 				if lease := o.GetAcquire().GetLease().AsDuration(); g.lease > 0 && lease > 0 {
 					g.leaseDeadline = max(g.leaseDeadline, f.now()+lease.Milliseconds())
 				}
@@ -93,24 +93,24 @@ func (f *fakeCluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.
 		}
 		return f.queueOrGrant(s, w, o, o.GetAcquire().GetWait(), stamp)
 	case o.GetConvert() != nil:
-		if g := f.grants[o.GetConvert().GetGrantId()]; g == nil || g.session != session {
+		if g := f.Grants[o.GetConvert().GetGrantId()]; g == nil || g.session != session {
 			return notHolder()
 		}
 		return f.queueOrGrant(s, w, o, o.GetConvert().GetWait(), stamp)
 	case o.GetRelease() != nil:
-		g := f.grants[o.GetRelease().GetGrantId()]
+		g := f.Grants[o.GetRelease().GetGrantId()]
 		if g == nil || g.session != session {
 			return notHolder()
 		}
-		g.depth--
-		if g.depth == 0 {
-			delete(f.grants, o.GetRelease().GetGrantId())
+		g.Depth--
+		if g.Depth == 0 {
+			delete(f.Grants, o.GetRelease().GetGrantId())
 			f.grantNext()
 		}
 		return &v1.OperationResult{Result: &v1.OperationResult_Release{
-			Release: &v1.ReleaseResponse{Depth: g.depth, Stamp: stamp}}}
+			Release: &v1.ReleaseResponse{Depth: g.Depth, Stamp: stamp}}}
 	}
-	g := f.grants[o.GetRenew().GetGrantId()]
+	g := f.Grants[o.GetRenew().GetGrantId()]
 	if g == nil || g.session != session {
 		return notHolder()
 	}
@@ -139,7 +139,7 @@ func claimsOf(r *v1.AcquireRequest) []*v1.Claim {
 	return []*v1.Claim{{Name: r.GetName(), Mode: r.GetMode()}}
 }
 
-func (f *fakeCluster) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
+func (f *Cluster) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
 	for _, want := range claimsOf(r) {
 		ok := false
 		for _, have := range g.claims {
@@ -154,18 +154,18 @@ func (f *fakeCluster) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
 }
 
 // grantable reports whether w conflicts with no grant of another owner, apart from its parents.
-func (f *fakeCluster) grantable(w *fakeWait) bool {
+func (f *Cluster) grantable(w *fakeWait) bool {
 	claims := claimsOf(w.acquire)
 	owner := w.acquire.GetOwner()
 	if w.convert != nil {
-		g := f.grants[w.convert.GetGrantId()]
+		g := f.Grants[w.convert.GetGrantId()]
 		if g == nil || w.convert.GetDrop() {
 			return g != nil
 		}
 		owner = g.owner
 		claims = []*v1.Claim{{Name: w.convert.GetName(), Mode: w.convert.GetMode()}}
 	}
-	for id, g := range f.grants {
+	for id, g := range f.Grants {
 		parent := slices.ContainsFunc(w.acquire.GetParents(), func(p *v1.GrantRef) bool { return p.GetGrantId() == id })
 		if !parent && (g.session != w.session || g.owner != owner) && claimsConflict(g.claims, claims) {
 			return false
@@ -185,7 +185,7 @@ func claimsConflict(held, wanted []*v1.Claim) bool {
 	return false
 }
 
-func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *durationpb.Duration, stamp *v1.Stamp) *v1.OperationResult {
+func (f *Cluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *durationpb.Duration, stamp *v1.Stamp) *v1.OperationResult {
 	if f.grantable(w) && f.unrelated(w) {
 		return f.grant(w, stamp)
 	}
@@ -193,7 +193,7 @@ func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation,
 		return f.result(w, v1.Outcome_OUTCOME_HELD, stamp)
 	}
 	for _, ref := range w.acquire.GetEnclosing() {
-		if g := f.grants[ref.GetGrantId()]; g != nil && claimsConflict(g.claims, claimsOf(w.acquire)) {
+		if g := f.Grants[ref.GetGrantId()]; g != nil && claimsConflict(g.claims, claimsOf(w.acquire)) {
 			return &v1.OperationResult{Result: &v1.OperationResult_Error{Error: &v1.Error{
 				Reason: v1.ErrorReason_ERROR_REASON_SELF_DEADLOCK, Message: "it would wait for an enclosing lock"}}}
 		}
@@ -206,7 +206,7 @@ func (f *fakeCluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation,
 
 // unrelated reports whether w can skip the queue: it is a conversion, has parents, or shares no
 // name with a waiter.
-func (f *fakeCluster) unrelated(w *fakeWait) bool {
+func (f *Cluster) unrelated(w *fakeWait) bool {
 	if w.convert != nil || len(w.acquire.GetParents()) > 0 {
 		return true
 	}
@@ -222,7 +222,7 @@ func (f *fakeCluster) unrelated(w *fakeWait) bool {
 	return true
 }
 
-func (f *fakeCluster) position(w *fakeWait) uint32 {
+func (f *Cluster) position(w *fakeWait) uint32 {
 	for i, other := range f.queue {
 		if other == w {
 			return uint32(i + 1)
@@ -245,10 +245,10 @@ func queued(o *v1.Operation, position uint32, stamp *v1.Stamp) *v1.OperationResu
 }
 
 // grant creates or converts the grant that w requests.
-func (f *fakeCluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
-	f.lastGrant++
+func (f *Cluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
+	f.LastGrant++
 	if w.convert != nil {
-		g := f.grants[w.convert.GetGrantId()]
+		g := f.Grants[w.convert.GetGrantId()]
 		if w.convert.GetDrop() {
 			g.claims = slices.DeleteFunc(g.claims,
 				func(c *v1.Claim) bool { return c.GetName() == w.convert.GetName() })
@@ -256,14 +256,14 @@ func (f *fakeCluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 		for _, c := range g.claims {
 			if c.GetName() == w.convert.GetName() {
 				if c.GetMode() != v1.Mode_MODE_EXCLUSIVE {
-					g.token = f.lastGrant
+					g.token = f.LastGrant
 				}
 				c.Mode = w.convert.GetMode()
 			}
 		}
 		return f.granted(w, w.convert.GetGrantId(), stamp)
 	}
-	g := &fakeGrant{session: w.session, owner: w.acquire.GetOwner(), token: f.lastGrant, depth: 1,
+	g := &fakeGrant{session: w.session, owner: w.acquire.GetOwner(), token: f.LastGrant, Depth: 1,
 		lease: w.acquire.GetLease().AsDuration(), metadata: w.acquire.GetMetadata()}
 	for _, c := range claimsOf(w.acquire) {
 		g.claims = append(g.claims, proto.CloneOf(c))
@@ -275,25 +275,25 @@ func (f *fakeCluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 		g.maxHoldDeadline = f.now() + maxHold.Milliseconds()
 	}
 	for _, p := range w.acquire.GetParents() {
-		if parent := f.grants[p.GetGrantId()]; parent != nil && f.covered(parent, w.acquire) {
+		if parent := f.Grants[p.GetGrantId()]; parent != nil && f.covered(parent, w.acquire) {
 			g.token = parent.token
 		}
 	}
-	f.grants[f.lastGrant] = g
-	return f.granted(w, f.lastGrant, stamp)
+	f.Grants[f.LastGrant] = g
+	return f.granted(w, f.LastGrant, stamp)
 }
 
-func (f *fakeCluster) grantProto(id int64) *v1.Grant {
-	g := f.grants[id]
-	out := &v1.Grant{Id: id, Token: g.token, Depth: g.depth, Deadlines: &v1.Deadlines{
-		SessionMs: f.sessions[g.session].deadline, LeaseMs: g.leaseDeadline, MaxHoldMs: g.maxHoldDeadline}}
+func (f *Cluster) grantProto(id int64) *v1.Grant {
+	g := f.Grants[id]
+	out := &v1.Grant{Id: id, Token: g.token, Depth: g.Depth, Deadlines: &v1.Deadlines{
+		SessionMs: f.Sessions[g.session].deadline, LeaseMs: g.leaseDeadline, MaxHoldMs: g.maxHoldDeadline}}
 	for _, c := range g.claims {
 		out.Claims = append(out.Claims, proto.CloneOf(c))
 	}
 	return out
 }
 
-func (f *fakeCluster) granted(w *fakeWait, id int64, stamp *v1.Stamp) *v1.OperationResult {
+func (f *Cluster) granted(w *fakeWait, id int64, stamp *v1.Stamp) *v1.OperationResult {
 	if w.convert != nil {
 		return &v1.OperationResult{Result: &v1.OperationResult_Convert{Convert: &v1.ConvertResponse{
 			Outcome: v1.Outcome_OUTCOME_GRANTED, Grant: f.grantProto(id), Stamp: stamp}}}
@@ -302,7 +302,7 @@ func (f *fakeCluster) granted(w *fakeWait, id int64, stamp *v1.Stamp) *v1.Operat
 		Outcome: v1.Outcome_OUTCOME_GRANTED, Grant: f.grantProto(id), Stamp: stamp}}}
 }
 
-func (f *fakeCluster) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.OperationResult {
+func (f *Cluster) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.OperationResult {
 	if w.convert != nil {
 		return &v1.OperationResult{Result: &v1.OperationResult_Convert{
 			Convert: &v1.ConvertResponse{Outcome: out, Stamp: stamp}}}
@@ -312,7 +312,7 @@ func (f *fakeCluster) result(w *fakeWait, out v1.Outcome, stamp *v1.Stamp) *v1.O
 }
 
 // grantNext grants all grantable waiters in queue order.
-func (f *fakeCluster) grantNext() {
+func (f *Cluster) grantNext() {
 	for i := 0; i < len(f.queue); i++ {
 		w := f.queue[i]
 		if !f.grantable(w) {
@@ -324,7 +324,7 @@ func (f *fakeCluster) grantNext() {
 }
 
 // finish dequeues w and emits its outcome.
-func (f *fakeCluster) finish(w *fakeWait, r *v1.OperationResult) {
+func (f *Cluster) finish(w *fakeWait, r *v1.OperationResult) {
 	var rest []*fakeWait
 	for _, other := range f.queue {
 		if other != w {
@@ -332,7 +332,7 @@ func (f *fakeCluster) finish(w *fakeWait, r *v1.OperationResult) {
 		}
 	}
 	f.queue = rest
-	s := f.sessions[w.session]
+	s := f.Sessions[w.session]
 	delete(s.waits, w.request)
 	s.results[w.request] = r
 	e := &v1.EventsResponse{Kind: v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME, RequestId: w.request}
@@ -346,17 +346,17 @@ func (f *fakeCluster) finish(w *fakeWait, r *v1.OperationResult) {
 	f.emit(w.session, e)
 }
 
-// endWaits finishes all waits with the given outcome.
-func (f *fakeCluster) endWaits(out v1.Outcome) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	stamp := f.advance()
+// EndWaits finishes all waits with the given outcome.
+func (f *Cluster) EndWaits(out v1.Outcome) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	stamp := f.Advance()
 	for _, w := range append([]*fakeWait(nil), f.queue...) {
 		f.finish(w, f.result(w, out, stamp))
 	}
 }
 
-func (f *fakeCluster) cancel(s *fakeSession, id uint64, stamp *v1.Stamp) *v1.OperationResult {
+func (f *Cluster) cancel(s *fakeSession, id uint64, stamp *v1.Stamp) *v1.OperationResult {
 	out := &v1.CancelResponse{Outcome: v1.Outcome_OUTCOME_CANCELLED, Stamp: stamp}
 	if w := s.waits[id]; w != nil {
 		f.finish(w, f.result(w, v1.Outcome_OUTCOME_CANCELLED, stamp))
@@ -374,9 +374,9 @@ func (f *fakeCluster) cancel(s *fakeSession, id uint64, stamp *v1.Stamp) *v1.Ope
 	return &v1.OperationResult{Result: &v1.OperationResult_Cancel{Cancel: out}}
 }
 
-// held returns the number of grants.
-func (f *fakeCluster) held() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.grants)
+// Held returns the number of grants.
+func (f *Cluster) Held() int {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	return len(f.Grants)
 }

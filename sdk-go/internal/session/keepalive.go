@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"context"
@@ -22,7 +22,7 @@ const (
 
 // keepAlive renews the session a third of its TTL after the last renewal, with 10% jitter, and
 // retries sooner after a failure (HF-11.1). Every batch also counts as a renewal.
-func (s *session) keepAlive() {
+func (s *Session) keepAlive() {
 	maxAttempt := max(100*time.Millisecond, s.ttl/6)
 	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true, Sticky: true,
 		Awaited: func() bool { return false }, Timeout: min(transport.AttemptTimeout, maxAttempt), MaxTimeout: maxAttempt}
@@ -37,7 +37,7 @@ func (s *session) keepAlive() {
 		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked()}
 		deadline := time.Now().Add(s.validUntilLocked(s.deadlineMS) - s.clock.Now())
 		s.unlock()
-		resp, timing, err := callOnce(s.ctx, s.transport, opts,
+		resp, timing, err := transport.Once(s.ctx, s.transport, opts,
 			func(ctx context.Context, svc *transport.Services) (*v1.RenewSessionResponse, error) {
 				return svc.Session().RenewSession(dial.Urgent(ctx, deadline), req)
 			})
@@ -63,7 +63,7 @@ func (s *session) keepAlive() {
 
 // sleepUntilRenewal waits until a renewal is due, and returns false if the session has ended. It
 // also wakes when the session becomes at risk, because its timer does not advance during suspend.
-func (s *session) sleepUntilRenewal(failures int) bool {
+func (s *Session) sleepUntilRenewal(failures int) bool {
 	var overdue <-chan struct{}
 	if failures == 0 {
 		s.lock()
@@ -81,7 +81,7 @@ func (s *session) sleepUntilRenewal(failures int) bool {
 }
 
 // untilRenewal returns the delay before the next renewal attempt.
-func (s *session) untilRenewal(failures int) time.Duration {
+func (s *Session) untilRenewal(failures int) time.Duration {
 	if failures > 0 {
 		return min(transport.Backoff(failures), time.Duration(rand.Int64N(int64(s.ttl/10))))
 	}
@@ -94,7 +94,7 @@ func (s *session) untilRenewal(failures int) time.Duration {
 
 // checkDeadlines marks the session as at risk or lost, expires holds, and times out operations. It
 // then schedules itself for the next deadline, or after maxCheckInterval.
-func (s *session) checkDeadlines() {
+func (s *Session) checkDeadlines() {
 	s.lock()
 	defer s.unlock()
 	if s.ended != nil {
@@ -108,7 +108,7 @@ func (s *session) checkDeadlines() {
 	if !s.isAtRisk && s.riskTimeLocked() <= now {
 		s.isAtRisk = true
 		close(s.atRisk)
-		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewedAt, "err", publicError(s.transport.LastError()))
+		s.logLocked(slog.LevelWarn, "renewal is overdue; locks are at risk", "last", now-s.renewedAt, "err", s.cfg.Export(s.transport.LastError()))
 	}
 	next := min(now+maxCheckInterval, s.validUntilLocked(s.deadlineMS))
 	if !s.isAtRisk {
@@ -132,8 +132,8 @@ func (s *session) checkDeadlines() {
 	s.checkTimer.Reset(wait)
 }
 
-// expireIfDue does not wait for checkDeadlines, which runs late in a process that was frozen (HF-11.40). s may be nil.
-func (s *session) expireIfDue(now time.Duration) {
+// ExpireIfDue does not wait for checkDeadlines, which runs late in a process that was frozen (HF-11.40). s may be nil.
+func (s *Session) ExpireIfDue(now time.Duration) {
 	if s == nil {
 		return
 	}
@@ -145,10 +145,10 @@ func (s *session) expireIfDue(now time.Duration) {
 }
 
 // expireLocked marks the session as lost because its local deadline has passed.
-func (s *session) expireLocked() {
+func (s *Session) expireLocked() {
 	detail := "the session could not be renewed in time"
 	if s.renewalErr != nil {
-		detail += fmt.Sprintf(": %s: %v", reasonOf(s.renewalErr), s.renewalErr)
+		detail += fmt.Sprintf(": %s: %v", reasonOf(s.renewalErr), s.cfg.Export(s.renewalErr))
 	}
 	s.markLostLocked(LostExpired, detail, true)
 }
@@ -163,7 +163,7 @@ func (s *session) expireLocked() {
 //	(sent - stamp*0.99) + D*0.99
 //
 // The first term is the anchor. Every response yields a safe one, so the session keeps the largest.
-func (s *session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.Deadlines) {
+func (s *Session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.Deadlines) {
 	if stamp == nil {
 		return
 	}
@@ -179,20 +179,20 @@ func (s *session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.D
 	}
 }
 
-func (s *session) extendDeadlineLocked(d *v1.Deadlines) {
+func (s *Session) extendDeadlineLocked(d *v1.Deadlines) {
 	s.deadlineMS = max(s.deadlineMS, d.GetSessionMs())
 }
 
 // validUntilLocked converts a deadline in cluster time to local time, minus the margin of HF-11.2.
-func (s *session) validUntilLocked(deadlineMS int64) time.Duration {
-	margin := max(minMargin, 2*s.rtt) + s.c.cfg.safetyMargin
+func (s *Session) validUntilLocked(deadlineMS int64) time.Duration {
+	margin := max(minMargin, 2*s.rtt) + s.cfg.SafetyMargin
 	return s.anchor + time.Duration(deadlineMS*nanosPerClusterMS) - margin
 }
 
 // riskTimeLocked returns the local time at which the session becomes at risk unless it is renewed.
-func (s *session) riskTimeLocked() time.Duration { return s.renewedAt + s.ttl/2 }
+func (s *Session) riskTimeLocked() time.Duration { return s.renewedAt + s.ttl/2 }
 
-func (s *session) clearRiskLocked() {
+func (s *Session) clearRiskLocked() {
 	if s.isAtRisk {
 		s.isAtRisk = false
 		s.atRisk = make(chan struct{})

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"container/heap"

@@ -1,32 +1,29 @@
-package holdfast
+package session
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
 
 // outcome is the state of an acquire or conversion. It has the fields that AcquireResponse,
 // ConvertResponse, CancelResponse and EventsResponse have in common.
 type outcome struct {
-	kind          v1.Outcome
-	grant         *v1.Grant
-	ended         v1.EndReason
-	cycle         *v1.Cycle
-	detail        string
-	retryAfter    time.Duration
-	stamp         *v1.Stamp
-	position      uint32
-	blockers      []*v1.Blocker
-	blockersTotal uint32
+	kind       v1.Outcome
+	grant      *v1.Grant
+	ended      v1.EndReason
+	cycle      *v1.Cycle
+	detail     string
+	retryAfter time.Duration
+	stamp      *v1.Stamp
+	queue      Queue
 }
 
 // applyResultLocked applies one non-error result of a batch.
-func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
+func (s *Session) applyResultLocked(o *op, r *v1.OperationResult) {
 	s.markRespondedLocked(o)
 	o.lastErr = nil
 	if o.finished {
@@ -37,12 +34,12 @@ func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
 		a := r.GetAcquire()
 		s.applyOutcomeLocked(o, outcome{kind: a.GetOutcome(), grant: a.GetGrant(), ended: a.GetEnded(),
 			cycle: a.GetCycle(), detail: a.GetDetail(), retryAfter: a.GetRetryAfter().AsDuration(), stamp: a.GetStamp(),
-			position: a.GetPosition(), blockers: a.GetBlockers(), blockersTotal: a.GetBlockersTotal()})
+			queue: Queue{a.GetPosition(), a.GetBlockers(), a.GetBlockersTotal()}})
 	case opConvert:
 		c := r.GetConvert()
 		s.applyOutcomeLocked(o, outcome{kind: c.GetOutcome(), grant: c.GetGrant(), ended: c.GetEnded(),
 			cycle: c.GetCycle(), detail: c.GetDetail(), retryAfter: c.GetRetryAfter().AsDuration(), stamp: c.GetStamp(),
-			position: c.GetPosition(), blockers: c.GetBlockers(), blockersTotal: c.GetBlockersTotal()})
+			queue: Queue{c.GetPosition(), c.GetBlockers(), c.GetBlockersTotal()}})
 	case opCancel:
 		c := r.GetCancel()
 		s.finishLocked(o, nil)
@@ -63,30 +60,30 @@ func (s *session) applyResultLocked(o *op, r *v1.OperationResult) {
 
 // applyOutcomeLocked applies the outcome of an acquire or conversion. Every outcome except QUEUED
 // is final.
-func (s *session) applyOutcomeLocked(o *op, out outcome) {
+func (s *Session) applyOutcomeLocked(o *op, out outcome) {
 	switch out.kind {
 	case v1.Outcome_OUTCOME_QUEUED:
 		o.waiting, o.queuedAt = true, out.stamp.GetIndex()
 		s.waits[o.id] = o
-		o.position, o.blockers, o.blockersTotal = out.position, out.blockers, out.blockersTotal
+		o.queue = out.queue
 		if s.streamStarted && o.queuedAt <= s.streamStart {
 			s.enqueueLocked(o) // the wait may have ended before the event stream started
 		}
 	case v1.Outcome_OUTCOME_GRANTED:
 		s.applyGrantLocked(o, out)
 	case v1.Outcome_OUTCOME_SESSION_ENDED:
-		s.endedByServerLocked(endReasonFromProto(out.ended), "the session ended while waiting for "+o.label)
+		s.endedByServerLocked(out.ended, "the session ended while waiting for "+o.label)
 	default:
 		if o.kind == opConvert && out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
 			o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail) // do not wait for the LOST event
 		}
-		s.finishLocked(o, o.outcomeError(out))
+		s.finishLocked(o, o.refusal(out))
 	}
 }
 
 // applyGrantLocked delivers a grant to the caller. It releases the grant instead if the caller has
 // stopped waiting or has to retry.
-func (s *session) applyGrantLocked(o *op, out outcome) {
+func (s *Session) applyGrantLocked(o *op, out outcome) {
 	if o.kind == opConvert {
 		s.applyConversionLocked(o, out)
 		return
@@ -96,7 +93,7 @@ func (s *session) applyGrantLocked(o *op, out outcome) {
 		err = errGrantExpiring
 	}
 	if o.finished || o.abandoned {
-		err = &Error{Reason: ErrCancelled, Message: o.label}
+		err = &apierror.Error{Reason: apierror.Cancelled, Message: o.label}
 	}
 	if err != nil {
 		s.finishLocked(o, err)
@@ -114,31 +111,31 @@ func (s *session) applyGrantLocked(o *op, out outcome) {
 
 // releaseUnusedLocked releases a grant that its caller will not receive. That waives the minimum hold,
 // unless the acquire re-entered a grant that may have been used (HF-11.26).
-func (s *session) releaseUnusedLocked(o *op, g *v1.Grant) {
+func (s *Session) releaseUnusedLocked(o *op, g *v1.Grant) {
 	release := releaseOp(o.owner, g.GetId(), o.label)
 	release.unused = g.GetDepth() == 1
 	s.enqueueLocked(release)
 	s.releasePendingLocked(o.owner, g.GetId(), o.label)
 }
 
-// errGrantExpiring makes request.send retry the acquire.
+// errGrantExpiring makes Owner.Acquire retry the acquire.
 var errGrantExpiring = errors.New("the re-entered grant is about to expire")
 
 // reenteredExpiringLocked reports whether o re-entered a grant that the client no longer tracks,
 // without extending its deadline. This happens because the client expires a grant slightly before
 // the server does. The new handle would be lost almost immediately.
-func (s *session) reenteredExpiringLocked(o *op, g *v1.Grant) bool {
+func (s *Session) reenteredExpiringLocked(o *op, g *v1.Grant) bool {
 	if g.GetDepth() < 2 || s.holds[g.GetId()] != nil {
 		return false
 	}
 	return g.GetReleaseRequested().GetDeadlineMs() > 0 ||
-		g.GetDeadlines().GetMaxHoldMs() > 0 || g.GetDeadlines().GetLeaseMs() > 0 && o.cfg.lease == 0
+		g.GetDeadlines().GetMaxHoldMs() > 0 || g.GetDeadlines().GetLeaseMs() > 0 && o.cfg.Lease == 0
 }
 
 // releasePendingLocked sends the releases that s.pendingReleases records for a grant. It is called
 // when the server turns out to hold the grant still, for example after a late renewal or a
 // re-entry.
-func (s *session) releasePendingLocked(own *owner, grant int64, name string) {
+func (s *Session) releasePendingLocked(own *Owner, grant int64, name string) {
 	for range s.pendingReleases[grant] {
 		s.enqueueLocked(releaseOp(own, grant, name))
 	}
@@ -148,7 +145,7 @@ func (s *session) releasePendingLocked(own *owner, grant int64, name string) {
 
 // applyConversionLocked applies a granted conversion. An abandoned upgrade is rolled back, unless
 // another acquire has re-entered the grant since and may rely on the stronger mode.
-func (s *session) applyConversionLocked(o *op, out outcome) {
+func (s *Session) applyConversionLocked(o *op, out outcome) {
 	o.hold.updateLocked(out.grant, out.stamp)
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
 		o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail)
@@ -166,91 +163,22 @@ func (s *session) applyConversionLocked(o *op, out outcome) {
 
 // chainDowngradeLocked follows a granted conversion with a downgrade, which precedes any other
 // conversion of the hold.
-func (s *session) chainDowngradeLocked(o *op, mode Mode) {
+func (s *Session) chainDowngradeLocked(o *op, mode v1.Mode) {
 	o.passesPermit = true
 	s.beginDowngradeLocked(o.hold.id)
-	next := convertOp(o.hold, o.convert.GetName(), mode, false, acquireConfig{}, 0)
-	next.oldMode, next.internal = modeFromProto(o.convert.GetMode()), true
+	next := convertOp(o.hold, Conversion{Name: o.convert.GetName(), Mode: mode, Label: o.label}, &noOptions, 0)
+	next.oldMode, next.internal = o.convert.GetMode(), true
 	s.enqueueLocked(next)
 	s.flushLocked()
 }
 
-// outcomeError returns the error for a final outcome other than GRANTED.
-func (o *op) outcomeError(out outcome) *Error {
-	if len(out.blockers) > 0 {
-		o.position, o.blockers, o.blockersTotal = out.position, out.blockers, out.blockersTotal
+// refusal returns the error for a final outcome other than GRANTED.
+func (o *op) refusal(out outcome) *Refusal {
+	if len(out.queue.Blockers) > 0 {
+		o.queue = out.queue
 	}
-	e := &Error{Reason: outcomeFromProto(out.kind), Message: o.label, Ended: endReasonFromProto(out.ended)}
-	switch out.kind {
-	case v1.Outcome_OUTCOME_HELD, v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED:
-		o.describeBlockers(e)
-		if out.kind == v1.Outcome_OUTCOME_WAIT_LIMIT_REACHED {
-			e.Message += "; wait limit reached"
-		}
-	case v1.Outcome_OUTCOME_SUSPENDED:
-		o.describeBlockers(e)
-		e.Message, e.RetryAfter = o.label+": "+out.detail, out.retryAfter
-	case v1.Outcome_OUTCOME_DEADLOCK_VICTIM:
-		e.Cycle = cycleFromProto(out.cycle)
-		e.Message = o.label + ": wait aborted to break a deadlock: " + cmp.Or(out.detail, formatCycle(e.Cycle, o.claims))
-		e.Hint = "release your locks and retry, for example with Client.Run"
-	case v1.Outcome_OUTCOME_REVOKED:
-		e.Message = o.label + ": wait aborted by an operator"
-		if out.detail != "" {
-			e.Message += ": " + out.detail
-		}
-	case v1.Outcome_OUTCOME_CANCELLED:
-		e.Message = o.label + ": the wait was cancelled"
-	}
-	return e
-}
-
-// describeBlockers adds the last known blockers of o to e, and names the first in the message.
-func (o *op) describeBlockers(e *Error) {
-	e.Position, e.Blockers, e.BlockersTotal = int(o.position), blockersFromProto(o.blockers), int(o.blockersTotal)
-	if len(e.Blockers) == 0 || e.Blockers[0].Name == RedactedName { // HF-15.8
-		e.Message = o.label + " is held"
-		return
-	}
-	b := e.Blockers[0]
-	switch b.Kind {
-	case BlockerHolder:
-		e.Message = fmt.Sprintf("%s is held by session %d (%s)", b.Name, b.SessionID, b.Mode)
-	case BlockerTombstone:
-		e.Message = fmt.Sprintf("%s is blocked by a lock delay or minimum hold", b.Name)
-	case BlockerFreeze:
-		e.Message = fmt.Sprintf("%s is frozen: %s", b.Name, b.Reason)
-	case BlockerGracePeriod:
-		e.Message = fmt.Sprintf("%s is blocked by the cluster's grace period", b.Name)
-	case BlockerDeclaration:
-		e.Message = fmt.Sprintf("%s is deferred to avoid a deadlock with session %d", o.label, b.SessionID)
-	case BlockerWaiter:
-		e.Message = fmt.Sprintf("%s is queued behind session %d (%s)", b.Name, b.SessionID, b.Mode)
-	}
-	if b.ExpiresIn > 0 {
-		e.Message += fmt.Sprintf(" (%.1fs left)", b.ExpiresIn.Seconds())
-	}
-	if more := e.BlockersTotal - 1; more > 0 {
-		e.Message += fmt.Sprintf(" and %d more", more)
-	}
-}
-
-func formatCycle(cycle []CycleStep, requested []Claim) string {
-	var steps []string
-	for _, s := range cycle {
-		waiter := fmt.Sprintf("session %d owner %q", s.SessionID, s.Owner)
-		if s.Claim.Name == RedactedName {
-			waiter = "another owner"
-		}
-		wanted := s.Claim.Mode.String()
-		for _, c := range requested { // a step has only a mode, but the request shows which names are semaphores
-			if c.Take > 0 && c.Name == s.Claim.Name && s.Claim.Mode == IntentionExclusive {
-				wanted = "permits"
-			}
-		}
-		steps = append(steps, fmt.Sprintf("%s waits for %s (%s)", waiter, s.Claim.Name, wanted))
-	}
-	return strings.Join(steps, ", ")
+	return &Refusal{Label: o.label, Claims: o.claims, Outcome: out.kind, Ended: out.ended, Cycle: out.cycle,
+		Detail: out.detail, RetryAfter: out.retryAfter, Queue: o.queue}
 }
 
 // stripBatchPath rewrites a field path such as "operations[3].acquire.name" to "name", because

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"cmp"
@@ -22,7 +22,7 @@ const (
 )
 
 // batcher groups the operations of a session into Execute RPCs (HF-11.6). Its fields are guarded by
-// session.mu.
+// Session.mu.
 //
 // Suppose the round trip is 10ms and an acquire arrives at an idle session. It is sent immediately.
 // Operations that arrive next are queued, and are sent together at the earliest of these events:
@@ -40,7 +40,7 @@ type batcher struct {
 	collecting       bool  // a sender is about to drain the queues, so no other needs to start
 	backingOff       bool  // a batch failed, and nothing is sent until its backoff ends
 	failures         int
-	lastSentAt       time.Duration // session.elapsed when the last batch was sent
+	lastSentAt       time.Duration // Session.elapsed when the last batch was sent
 	slowTimer        *time.Timer   // calls onSlowBatch
 	slowTimerSet     bool
 	lastID           uint64
@@ -66,7 +66,7 @@ func (b *batcher) byID(id uint64) *op {
 	return b.awaitingResponse.find(id)
 }
 
-func (s *session) enqueueLocked(o *op) {
+func (s *Session) enqueueLocked(o *op) {
 	switch {
 	case o.enqueued || o.finished:
 		return
@@ -80,7 +80,7 @@ func (s *session) enqueueLocked(o *op) {
 
 // flushLocked starts a sender if queued operations are due. It starts only one; if that sender
 // cannot take everything, it calls flushLocked again.
-func (s *session) flushLocked() {
+func (s *Session) flushLocked() {
 	queued := len(s.retryQueue) + len(s.newQueue)
 	switch {
 	case queued == 0, s.senders == transport.MaxBatchesInFlight, s.collecting, s.backingOff, s.ended != nil:
@@ -92,14 +92,14 @@ func (s *session) flushLocked() {
 	}
 }
 
-func (s *session) startSenderLocked() {
+func (s *Session) startSenderLocked() {
 	s.senders++
 	s.collecting = true
-	s.c.wg.Go(s.sendLoop)
+	s.cfg.Go(s.sendLoop)
 }
 
 // setSlowTimerLocked arranges for a small queue to be sent anyway if the batch in flight is slow.
-func (s *session) setSlowTimerLocked() {
+func (s *Session) setSlowTimerLocked() {
 	switch {
 	case s.slowTimerSet:
 		return
@@ -112,7 +112,7 @@ func (s *session) setSlowTimerLocked() {
 }
 
 // onSlowBatch starts a second sender if operations are queued behind a slow batch.
-func (s *session) onSlowBatch() {
+func (s *Session) onSlowBatch() {
 	s.lock()
 	defer s.unlock()
 	s.slowTimerSet = false
@@ -128,14 +128,14 @@ func (s *session) onSlowBatch() {
 
 // untilSlowLocked returns the time until the last batch has been in flight for twice the usual
 // round trip.
-func (s *session) untilSlowLocked() time.Duration {
+func (s *Session) untilSlowLocked() time.Duration {
 	return s.lastSentAt + max(minSlowBatchDelay, 2*s.rtt) - s.elapsed()
 }
 
 // sendLoop sends batches until the queues are empty, or too short to justify a second sender. It
 // yields before each batch so that runnable callers, such as those just woken, can add their
 // operations.
-func (s *session) sendLoop() {
+func (s *Session) sendLoop() {
 	b := new(batch)
 	for first := true; ; first = false {
 		runtime.Gosched()
@@ -164,7 +164,7 @@ func (s *session) sendLoop() {
 }
 
 // fillBatchLocked moves queued operations into b and assigns request IDs to the new ones.
-func (s *session) fillBatchLocked(b *batch) {
+func (s *Session) fillBatchLocked(b *batch) {
 	s.retryQueue = b.fill(s.retryQueue, func(*op) bool { return true })
 	s.newQueue = b.fill(s.newQueue, s.assignIDLocked)
 	b.session, b.acked = s.id, s.ackedLocked()
@@ -210,7 +210,7 @@ func (b *batch) fill(queue []*op, admit func(*op) bool) []*op {
 }
 
 // assignIDLocked assigns the next request ID to o. It returns false if the ID window is full.
-func (s *session) assignIDLocked(o *op) bool {
+func (s *Session) assignIDLocked(o *op) bool {
 	if !s.windowOpenLocked() {
 		return false
 	}
@@ -221,14 +221,14 @@ func (s *session) assignIDLocked(o *op) bool {
 	return true
 }
 
-func (s *session) windowOpenLocked() bool {
+func (s *Session) windowOpenLocked() bool {
 	oldest := s.awaitingResponse.first
 	return oldest == nil || s.lastID+1 < oldest.id+requestIDWindow
 }
 
 // ackedLocked returns the highest ID up to which all requests are finished. The server may drop
 // their deduplication entries.
-func (s *session) ackedLocked() uint64 {
+func (s *Session) ackedLocked() uint64 {
 	if oldest := s.unfinished.first; oldest != nil {
 		return oldest.id - 1
 	}
@@ -236,18 +236,18 @@ func (s *session) ackedLocked() uint64 {
 }
 
 // send makes one attempt to execute b.
-func (s *session) send(b *batch) {
+func (s *Session) send(b *batch) {
 	ops, req := b.ops, b.toProto()
 	opts := transport.CallOptions{Pool: transport.BatchPool, Timeout: transport.AttemptTimeout}
 	for _, o := range ops {
 		opts.BypassBreaker = opts.BypassBreaker || o.kind == opRelease || o.kind == opRenew || o.kind == opCancel
 	}
-	resp, timing, err := callOnce(s.ctx, s.transport, opts,
+	resp, timing, err := transport.Once(s.ctx, s.transport, opts,
 		func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
 			return svc.Execute(ctx, req)
 		})
 	if err == nil && len(resp.GetResults()) != len(ops) {
-		err = &Error{Reason: ErrInternal, Message: fmt.Sprintf(
+		err = &apierror.Error{Reason: apierror.Internal, Permanent: true, Message: fmt.Sprintf(
 			"sent %d operations but received %d results", len(ops), len(resp.GetResults()))}
 	}
 	if err != nil {
@@ -270,7 +270,7 @@ func (s *session) send(b *batch) {
 }
 
 // applyResponseLocked updates the session's deadline and applies each result to its operation.
-func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timing transport.Timing) {
+func (s *Session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timing transport.Timing) {
 	var stamp *v1.Stamp
 	for _, r := range resp.GetResults() {
 		if st := stampOf(r); st != nil && (stamp == nil || st.GetTimeMs() < stamp.GetTimeMs()) {
@@ -284,8 +284,8 @@ func (s *session) applyResponseLocked(ops []*op, resp *v1.ExecuteResponse, timin
 		r := resp.GetResults()[i]
 		o.inFlight--
 		if e := r.GetError(); e != nil {
-			err := fromAPIError(apierror.FromProto(e))
-			if err.Reason == ErrSessionExpired {
+			err := apierror.FromProto(e)
+			if err.Reason == apierror.SessionExpired {
 				s.endedByServerLocked(err.Ended, err.Message)
 				return
 			}

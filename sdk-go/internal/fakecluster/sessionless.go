@@ -1,4 +1,4 @@
-package holdfast
+package fakecluster
 
 import (
 	"context"
@@ -11,37 +11,37 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
-// This file implements the sessionless RPCs of fakeCluster.
+// This file implements the sessionless RPCs of Cluster.
 
 // Acquire uses an implicit session, which is identified by the nonce (HF-4.12).
-func (f *fakeCluster) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	stamp := f.advance()
-	f.acquired = append(f.acquired, proto.CloneOf(r))
+func (f *Cluster) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.AcquireResponse, error) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	stamp := f.Advance()
+	f.Acquired = append(f.Acquired, proto.CloneOf(r))
 	id := f.implicitSessions[r.GetNonce()]
 	if id == 0 {
 		f.lastSess++
 		id = f.lastSess
 		f.implicitSessions[r.GetNonce()] = id
-		f.sessions[id] = &fakeSession{ttl: r.GetTtl().AsDuration(), deadline: 1 << 62,
+		f.Sessions[id] = &fakeSession{ttl: r.GetTtl().AsDuration(), deadline: 1 << 62,
 			results: make(map[uint64]*v1.OperationResult), waits: make(map[uint64]*fakeWait)}
 	}
-	s := f.sessions[id]
+	s := f.Sessions[id]
 	r = proto.CloneOf(r)
 	r.RequestId = 1
 	result := f.apply(id, s, &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: r}}, stamp)
 	for s.waits[1] != nil {
 		changed := f.changed
-		f.mu.Unlock()
+		f.Mu.Unlock()
 		select {
 		case <-changed:
 		case <-f.stopped:
 		case <-ctx.Done():
 		}
-		f.mu.Lock()
+		f.Mu.Lock()
 		if s.waits[1] != nil && ctx.Err() != nil {
-			f.cancel(s, 1, f.advance())
+			f.cancel(s, 1, f.Advance())
 			return nil, ctx.Err()
 		}
 		if s.results[1] != nil {
@@ -53,29 +53,29 @@ func (f *fakeCluster) Acquire(ctx context.Context, r *v1.AcquireRequest) (*v1.Ac
 	return resp, nil
 }
 
-func (f *fakeCluster) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	stamp := f.advance()
+func (f *Cluster) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	stamp := f.Advance()
 	f.released = append(f.released, proto.CloneOf(r))
-	g := f.grants[r.GetGrantId()]
+	g := f.Grants[r.GetGrantId()]
 	if g == nil {
-		return nil, wireError(connect.CodeFailedPrecondition, notHolder().GetError())
+		return nil, WireError(connect.CodeFailedPrecondition, notHolder().GetError())
 	}
-	resp := f.apply(g.session, f.sessions[g.session],
+	resp := f.apply(g.session, f.Sessions[g.session],
 		&v1.Operation{Operation: &v1.Operation_Release{Release: r}}, stamp)
 	return resp.GetRelease(), nil
 }
 
-func (f *fakeCluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockResponse, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (f *Cluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockResponse, error) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
 	if r.GetName() == "" {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: empty"))
 	}
-	f.advance()
+	f.Advance()
 	lock := &v1.Lock{Name: r.GetName()}
-	for id, g := range f.grants {
+	for id, g := range f.Grants {
 		for _, c := range g.claims {
 			if c.GetName() == r.GetName() {
 				lock.Holders = append(lock.Holders, &v1.Holder{SessionId: g.session, Owner: g.owner,
@@ -87,9 +87,9 @@ func (f *fakeCluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetL
 	return &v1.GetLockResponse{Lock: lock, Stamp: f.stamp(), Cluster: f.ref()}, nil
 }
 
-// WatchLocks sends f.watched, and then only heartbeats.
-func (f *fakeCluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
-	for _, e := range f.watched {
+// WatchLocks sends f.Watched, and then only heartbeats.
+func (f *Cluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
+	for _, e := range f.Watched {
 		if err := out.Send(e); err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package holdfast
+package session
 
 import (
 	"context"
@@ -26,7 +26,7 @@ const maxIdleStreamDials = 2
 const maxIdleStreamPause = 15 * time.Second
 
 // eventState tracks the session's event stream, which delivers the outcomes of waits and the loss
-// of grants (HF-11.6). Its fields are guarded by session.mu.
+// of grants (HF-11.6). Its fields are guarded by Session.mu.
 //
 // A broken stream resumes from its cursor and misses nothing. A stream without a cursor (the first,
 // or one after COMPACTED) starts at the current log index, so the session must resync. For example,
@@ -42,7 +42,7 @@ type eventState struct {
 }
 
 // eventLoop reads the event stream, reconnecting with backoff, until the session ends.
-func (s *session) eventLoop() {
+func (s *Session) eventLoop() {
 	for failures, unanswered := 0, 0; s.ctx.Err() == nil; {
 		select {
 		case <-s.responded:
@@ -56,8 +56,7 @@ func (s *session) eventLoop() {
 		if received || err != nil && apierror.From(err).Cause == nil {
 			unanswered = 0
 		}
-		err = publicError(err)
-		if reasonOf(err) == ErrCompacted {
+		if reasonOf(err) == apierror.Compacted {
 			s.lock()
 			s.cursor = ""
 			s.unlock()
@@ -87,7 +86,7 @@ func (s *session) eventLoop() {
 }
 
 // readEvents reads one stream until it ends, and reports whether it delivered any message.
-func (s *session) readEvents() (received bool, err error) {
+func (s *Session) readEvents() (received bool, err error) {
 	s.lock()
 	req := &v1.EventsRequest{SessionId: s.id, Cursor: s.cursor}
 	s.unlock()
@@ -109,7 +108,7 @@ func (s *session) readEvents() (received bool, err error) {
 
 // handleEvent applies one event. restarted is true for the first event of a stream without a
 // cursor.
-func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
+func (s *Session) handleEvent(e *v1.EventsResponse, restarted bool) {
 	s.lock()
 	defer s.unlock()
 	if s.ended != nil {
@@ -149,7 +148,7 @@ func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 			s.earlyEvents[id] = e
 		}
 	case v1.SessionEventKind_SESSION_EVENT_KIND_ENDED:
-		s.endedByServerLocked(endReasonFromProto(e.GetEnded()), e.GetDetail())
+		s.endedByServerLocked(e.GetEnded(), e.GetDetail())
 	}
 	if s.senders == 0 {
 		clear(s.earlyEvents)
@@ -158,7 +157,7 @@ func (s *session) handleEvent(e *v1.EventsResponse, restarted bool) {
 
 // resyncLocked recovers the events up to index, which the stream will not deliver. It resends older
 // waits and verifies that older grants are still held.
-func (s *session) resyncLocked(index uint64) {
+func (s *Session) resyncLocked(index uint64) {
 	s.streamStarted, s.streamStart = true, index
 	s.resendWaitsLocked(index)
 	for _, h := range s.holds {
@@ -171,7 +170,7 @@ func (s *session) resyncLocked(index uint64) {
 
 // resendWaitsLocked resends the requests that were queued at or before index, to learn their
 // outcomes.
-func (s *session) resendWaitsLocked(index uint64) {
+func (s *Session) resendWaitsLocked(index uint64) {
 	for o := s.unfinished.first; o != nil; o = s.unfinished.next(o) {
 		if o.waiting && o.queuedAt <= index {
 			s.enqueueLocked(o)
@@ -181,7 +180,7 @@ func (s *session) resendWaitsLocked(index uint64) {
 
 // pollWaits resends all waiting requests. It substitutes for the event stream while none can be
 // opened.
-func (s *session) pollWaits() {
+func (s *Session) pollWaits() {
 	s.lock()
 	defer s.unlock()
 	for _, o := range s.staleOps {
@@ -194,7 +193,7 @@ func (s *session) pollWaits() {
 // moveStreamLocked moves the event stream to the endpoint that last responded, if a caller is
 // waiting. Other sessions stay where they are, so that they do not all reconnect to a new leader at
 // the same time.
-func (s *session) moveStreamLocked() {
+func (s *Session) moveStreamLocked() {
 	select {
 	case s.responded <- struct{}{}:
 	default:
@@ -205,20 +204,20 @@ func (s *session) moveStreamLocked() {
 }
 
 // expectsEventLocked reports whether the event stream can be relied on to deliver the outcome of o.
-func (s *session) expectsEventLocked(o *op) bool {
+func (s *Session) expectsEventLocked(o *op) bool {
 	return o.waiting && s.cursor != "" && o.queuedAt > s.streamStart && o.staleCount < maxStaleResponses
 }
 
 // verifyHoldLocked checks in the background whether h ended before the stream started. It normally
 // sends a renewal, which fails for an ended grant. A lease may be renewed only by its holder
 // (HF-11.1), so leased holds are checked with a read.
-func (s *session) verifyHoldLocked(h *hold) {
+func (s *Session) verifyHoldLocked(h *hold) {
 	if h.leaseMS == 0 {
 		s.verifyByRenewalLocked(h)
 		return
 	}
 	if len(s.unverified) == 0 {
-		s.c.wg.Go(s.verifyLeases)
+		s.cfg.Go(s.verifyLeases)
 	}
 	if h.unverifiedUpTo == 0 {
 		s.unverified = append(s.unverified, h)
@@ -228,7 +227,7 @@ func (s *session) verifyHoldLocked(h *hold) {
 
 // verifyByRenewalLocked queues a renewal of h. If it fails with NOT_HOLDER, finishLocked marks h as
 // lost.
-func (s *session) verifyByRenewalLocked(h *hold) {
+func (s *Session) verifyByRenewalLocked(h *hold) {
 	o := renewOp(h)
 	o.internal = true
 	s.enqueueLocked(o)
@@ -236,7 +235,7 @@ func (s *session) verifyByRenewalLocked(h *hold) {
 
 // verifyLeases reads the lock of each unverified hold. If the grant is missing, it sends a renewal,
 // which can no longer succeed and returns the reason why the grant ended.
-func (s *session) verifyLeases() {
+func (s *Session) verifyLeases() {
 	for failures := 0; ; {
 		h, index, name := s.nextUnverified()
 		if h == nil {
@@ -266,7 +265,7 @@ func (s *session) verifyLeases() {
 
 // nextUnverified returns the next hold to verify, its unverifiedUpTo and one of its names. If it
 // returns nil, verifyLeases must exit.
-func (s *session) nextUnverified() (h *hold, index uint64, name string) {
+func (s *Session) nextUnverified() (h *hold, index uint64, name string) {
 	s.lock()
 	defer s.unlock()
 	for ; len(s.unverified) > 0; s.unverified = s.unverified[:len(s.unverified)-1] {
@@ -280,7 +279,7 @@ func (s *session) nextUnverified() (h *hold, index uint64, name string) {
 
 // mayBeHeld reports whether the grant is among the holders of name. If the list of holders is
 // truncated it returns true, and the hold's own deadline applies.
-func (s *session) mayBeHeld(name string, grant int64) (bool, error) {
+func (s *Session) mayBeHeld(name string, grant int64) (bool, error) {
 	lock, err := s.readLock(name)
 	for _, holder := range lock.GetHolders() {
 		if holder.GetGrant().GetId() == grant {
@@ -291,9 +290,9 @@ func (s *session) mayBeHeld(name string, grant int64) (bool, error) {
 }
 
 // readLock makes one attempt to read a lock.
-func (s *session) readLock(name string) (*v1.Lock, error) {
-	req := &v1.GetLockRequest{Name: name, Namespace: s.c.cfg.namespace}
-	resp, _, err := callOnce(s.ctx, s.transport, transport.CallOptions{Timeout: transport.AttemptTimeout},
+func (s *Session) readLock(name string) (*v1.Lock, error) {
+	req := &v1.GetLockRequest{Name: name, Namespace: s.cfg.Namespace}
+	resp, _, err := transport.Once(s.ctx, s.transport, transport.CallOptions{Timeout: transport.AttemptTimeout},
 		func(ctx context.Context, svc *transport.Services) (*v1.GetLockResponse, error) {
 			return svc.Lock().GetLock(ctx, req)
 		})
@@ -301,7 +300,7 @@ func (s *session) readLock(name string) (*v1.Lock, error) {
 }
 
 // hasWaiters reports whether a caller depends on the session's event stream.
-func (s *session) hasWaiters() bool {
+func (s *Session) hasWaiters() bool {
 	s.lock()
 	defer s.unlock()
 	return len(s.waits) > 0
