@@ -5,6 +5,16 @@
 // leader in a later Raft term than the node has reported. If there is one and the node does not
 // confirm that term, the monitor aborts the node's calls. A slow cluster stays in its term, so
 // nothing is aborted there.
+//
+// The node has 500ms to confirm. For a deposed leader, they count from the start of the oldest call
+// that it should have answered promptly, so they overlap with the election:
+//
+//	  0ms  the leader freezes, and a batch is sent to it
+//	250ms  the monitor polls a witness
+//	850ms  the witness reports a new leader. The batch is older than 500ms, so it is aborted at once
+//
+// A follower stalls the same batch while it forwards it to the frozen leader, but is healthy. Its 500ms
+// start at 850ms, and so do those of any node in a slow cluster.
 package failover
 
 import (
@@ -38,6 +48,10 @@ type Monitor struct {
 	// Busy reports whether a stalled call is more likely due to load, to which polls would add. term is 0 if
 	// the node has not responded yet.
 	Busy func(term uint64) bool
+	// Slow reports whether the cluster has recently been slow or throttled the client.
+	Slow func() bool
+	// Leave is like Redirect for a deposed leader that may still confirm the term. It must abort nothing.
+	Leave func(witness *Monitor, leader string)
 	// Redirect is called before calls are aborted, with the witness and the URL of the leader
 	// that it named. The latter is empty if the witness is the leader.
 	Redirect func(witness *Monitor, leader string)
@@ -46,6 +60,7 @@ type Monitor struct {
 
 	mu      sync.Mutex
 	term    uint64 // the highest that the node is known to have reached
+	led     bool   // the node was the leader of term, and no witness has reported a successor yet
 	calls   map[*Call]struct{}
 	running bool
 	woken   bool // since run last listed the calls
@@ -56,6 +71,7 @@ type Call struct {
 	started time.Time
 	cancel  func()
 	awaited func() bool
+	prompt  bool
 	aborted atomic.Bool
 }
 
@@ -63,9 +79,10 @@ type Call struct {
 func (c *Call) Aborted() bool { return c != nil && c.aborted.Load() }
 
 // Track registers a call until Untrack. If awaited is not nil, the call causes polling only while
-// awaited returns true; call Wake when it starts to.
-func (m *Monitor) Track(cancel func(), awaited func() bool) *Call {
-	c := &Call{started: time.Now(), cancel: cancel, awaited: awaited}
+// awaited returns true; call Wake when it starts to. prompt is false for a call that a healthy node
+// may keep open for long.
+func (m *Monitor) Track(cancel func(), awaited func() bool, prompt bool) *Call {
+	c := &Call{started: time.Now(), cancel: cancel, awaited: awaited, prompt: prompt}
 	m.mu.Lock()
 	if m.calls == nil {
 		m.calls = make(map[*Call]struct{})
@@ -94,18 +111,22 @@ func (m *Monitor) Wake() {
 	}
 }
 
-// Observe records the term in a response from the node.
-func (m *Monitor) Observe(term uint64) {
+// Observe records the term and leader in a response from the node. A leader names no URL.
+func (m *Monitor) Observe(ref *v1.ClusterRef) { m.observe(ref.GetTerm(), ref.GetLeader() == "") }
+
+func (m *Monitor) observe(term uint64, leads bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.term = max(m.term, term)
+	if term > 0 && term >= m.term {
+		m.term, m.led = term, leads
+	}
 }
 
 // ResetTerm forgets the node's term. Terms of different epochs are not comparable.
 func (m *Monitor) ResetTerm() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.term = 0
+	m.term, m.led = 0, false
 }
 
 func (m *Monitor) knownTerm() uint64 {
@@ -165,11 +186,11 @@ func (m *Monitor) consult(ctx context.Context, witness *Monitor) bool {
 	if err != nil {
 		return false
 	}
-	witness.Observe(ref.GetTerm())
+	witness.Observe(ref)
 	if m.IsAt(ref.GetLeader()) {
-		m.Observe(ref.GetTerm())
+		m.observe(ref.GetTerm(), true)
 	}
-	if m.knownTerm() < ref.GetTerm() && !m.confirm(ctx, ref.GetTerm()) && ctx.Err() == nil {
+	if m.knownTerm() < ref.GetTerm() && !m.confirm(ctx, witness, ref) && ctx.Err() == nil {
 		m.Redirect(witness, ref.GetLeader())
 		for _, c := range m.listCalls() {
 			c.aborted.Store(true)
@@ -181,17 +202,39 @@ func (m *Monitor) consult(ctx context.Context, witness *Monitor) bool {
 	return ref.GetTerm() > after || ref.GetLeader() != ""
 }
 
-// confirm reports whether the node reaches a term within confirmTimeout.
-func (m *Monitor) confirm(ctx context.Context, term uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+// confirm reports whether the node reaches the term of an election in time.
+func (m *Monitor) confirm(ctx context.Context, witness *Monitor, election *v1.ClusterRef) bool {
+	term, grace := election.GetTerm(), confirmTimeout
+	if led, silence := m.depose(); led && !m.Slow() {
+		grace -= silence
+		if grace <= 0 {
+			return false
+		}
+		m.Leave(witness, election.GetLeader())
+	}
+	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	if ref, err := m.AwaitLeader(ctx, term-1); err == nil {
-		m.Observe(ref.GetTerm())
+		m.Observe(ref)
 	}
 	if m.knownTerm() < term {
 		<-ctx.Done() // a node that refuses new calls may still complete those in flight
 	}
 	return m.knownTerm() >= term
+}
+
+// depose reports whether the node was the leader, and the age of its oldest prompt call. It reports a leader
+// only once, because the node may return as a healthy follower.
+func (m *Monitor) depose() (led bool, silence time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	led, m.led = m.led, false
+	for c := range m.calls {
+		if c.prompt {
+			silence = max(silence, time.Since(c.started))
+		}
+	}
+	return led, silence
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {

@@ -29,6 +29,7 @@ import (
 type Cluster struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	holdfastv1connect.UnimplementedSessionServiceHandler
+	holdfastv1connect.UnimplementedClusterServiceHandler
 
 	t     *testing.T
 	start time.Time
@@ -37,6 +38,7 @@ type Cluster struct {
 	ClusterID        string
 	Epoch            uint32
 	Leader           string // reported in every response
+	Term             uint64 // reported in every response; see Elect
 	index            uint64
 	LastGrant        int64
 	lastSess         uint64
@@ -138,6 +140,7 @@ func (f *Cluster) Serve(host string) {
 	mux := http.NewServeMux()
 	mux.Handle(holdfastv1connect.NewLockServiceHandler(f))
 	mux.Handle(holdfastv1connect.NewSessionServiceHandler(f))
+	mux.Handle(holdfastv1connect.NewClusterServiceHandler(f))
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.serveWithFaults(host, mux, w, r)
@@ -264,7 +267,7 @@ func (f *Cluster) delay(d time.Duration) {
 
 func (f *Cluster) now() int64 { return 1_000_000 + time.Since(f.start).Milliseconds() }
 func (f *Cluster) ref() *v1.ClusterRef {
-	return &v1.ClusterRef{ClusterId: f.ClusterID, Epoch: f.Epoch, Leader: f.Leader}
+	return &v1.ClusterRef{ClusterId: f.ClusterID, Epoch: f.Epoch, Leader: f.Leader, Term: f.Term}
 }
 
 func (f *Cluster) Advance() *v1.Stamp {

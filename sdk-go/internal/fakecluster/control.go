@@ -217,3 +217,11 @@ func (f *Cluster) EndAsVictim(grant int64) {
 	f.Advance()
 	f.EndGrant(grant, v1.EndReason_END_REASON_DEADLOCK_VICTIM, "")
 }
+
+// Elect starts a new term. Unless Leader is set, every host that responds appears to lead it.
+func (f *Cluster) Elect() {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	f.Term++
+	f.Advance()
+}

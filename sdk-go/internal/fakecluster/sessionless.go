@@ -105,3 +105,20 @@ func (f *Cluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *
 		}
 	}
 }
+
+// AwaitLeader waits for a later term, which only Elect starts.
+func (f *Cluster) AwaitLeader(ctx context.Context, r *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
+	for {
+		f.Mu.Lock()
+		ref, changed := f.ref(), f.changed
+		f.Mu.Unlock()
+		if ref.GetTerm() > r.GetAfterTerm() {
+			return &v1.AwaitLeaderResponse{Cluster: ref}, nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}

@@ -120,7 +120,7 @@ func attempt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts CallOp
 	attemptCtx, request := dial.Track(attemptCtx)
 	var tracked *failover.Call
 	if !opts.Diagnostic {
-		tracked = ep.monitor.Track(cancel, opts.Awaited)
+		tracked = ep.monitor.Track(cancel, opts.Awaited, !opts.LongRunning)
 		defer ep.monitor.Untrack(tracked)
 	}
 
@@ -173,7 +173,7 @@ func (t *Transport) observeResponse(ep *Endpoint, opts CallOptions, resp any) er
 	ep.reachable.Store(true)
 	t.observeLeader(r.GetCluster().GetLeader(), ep, !opts.Sticky)
 	t.lastResponder.Store(ep)
-	ep.monitor.Observe(r.GetCluster().GetTerm())
+	ep.monitor.Observe(r.GetCluster())
 	return nil
 }
 

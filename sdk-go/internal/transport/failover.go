@@ -24,6 +24,8 @@ func (t *Transport) newMonitor(ep *Endpoint) *failover.Monitor {
 		Endpoints: t.monitors,
 		// A first call may just be waiting for its connection. A Generic call has no timeout to fall back on.
 		Busy:     func(term uint64) bool { return t.Throttle.Busy() || term == 0 && t.cfg.Generic == nil },
+		Slow:     func() bool { return t.Throttle.Busy() || t.Timeouts.Level.Load() > 0 },
+		Leave:    func(witness *failover.Monitor, leader string) { t.leave(ep, witness, leader) },
 		Redirect: t.failOver,
 		Go:       t.spawn,
 	}
@@ -53,6 +55,18 @@ func (t *Transport) awaitLeader(ctx context.Context, ep *Endpoint, afterTerm uin
 		return nil, errForeignWitness
 	}
 	return ref, nil
+}
+
+// leave routes later calls away from a deposed leader, and moves the event stream if a caller is waiting for it
+// there. Both would follow the new leader anyway, so ep need not have failed.
+func (t *Transport) leave(ep *Endpoint, witness *failover.Monitor, leader string) {
+	if !t.cfg.FollowLeader || t.cfg.Generic != nil { // a Generic transport follows only NOT_LEADER
+		return
+	}
+	t.failOver(witness, leader)
+	if stream := t.events.Load(); stream != nil && stream.endpoint == ep && (stream.awaited == nil || stream.awaited()) {
+		stream.cancel()
+	}
 }
 
 // failOver routes the next attempts to the leader if it may be followed, and otherwise to the witness,

@@ -28,6 +28,7 @@ var errStreamStalled = errors.New("timed out waiting for a message")
 // eventStream is the open event stream of the client's session.
 type eventStream struct {
 	endpoint *Endpoint
+	awaited  func() bool // see CallOptions.Awaited
 	cancel   context.CancelFunc
 }
 
@@ -53,9 +54,9 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	abort := func() { cancel(errStreamStalled) }
-	defer ep.monitor.Untrack(ep.monitor.Track(abort, opts.Awaited))
+	defer ep.monitor.Untrack(ep.monitor.Track(abort, opts.Awaited, false))
 	if opts.Pool == ControlPool {
-		events := &eventStream{endpoint: ep, cancel: func() { cancel(nil) }}
+		events := &eventStream{endpoint: ep, awaited: opts.Awaited, cancel: func() { cancel(nil) }}
 		t.events.Store(events)
 		defer t.events.CompareAndSwap(events, nil) // a newer session may have replaced it
 	}
@@ -76,7 +77,7 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 				break
 			}
 			t.observeLeader(r.GetCluster().GetLeader(), ep, !opts.Sticky)
-			ep.monitor.Observe(r.GetCluster().GetTerm())
+			ep.monitor.Observe(r.GetCluster())
 		}
 		if first && opts.Pool == ControlPool {
 			t.control.Store(ep)
