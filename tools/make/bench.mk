@@ -50,11 +50,10 @@ bench-observability:
 bench-go: .bin/benchstat
 	@conformance/bench/go-benchmarks.sh '$(COUNT)' '$(ONLY)' '$(AGAINST)'
 
-# Test and lint the benchmark module, which is outside the Go workspace.
+# Test and lint the benchmark module, which is outside the Go workspace. It is a step of `make lint`.
 .PHONY: bench-check
 bench-check: .bin/golangci-lint
-	$(BENCH) vet ./...
-	$(BENCH) test ./...
+	$(BENCH) test -vet=off ./...
 	cd conformance/bench && GOWORK=off $(GOLANGCI_LINT)
 
 .PHONY: .bin/bench
