@@ -1,14 +1,16 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -50,10 +52,7 @@ func (c *Client) checkCluster(ctx context.Context) error {
 	}
 	check.mu.Lock()
 	defer check.mu.Unlock()
-	if check.mismatch == "" {
-		return nil
-	}
-	return &Error{Reason: ErrForked, Message: check.mismatch, Hint: "correct the endpoints or stop the foreign node"}
+	return forkedError(check.mismatch)
 }
 
 func (c *Client) startClusterCheck() (<-chan struct{}, error) {
@@ -78,37 +77,80 @@ func (c *Client) runClusterCheck(unblock func()) {
 	ctx, cancel := context.WithTimeout(c.ctx, min(transport.AttemptTimeout, c.cfg.callTimeout))
 	defer cancel()
 	check := &c.clusterCheck
-	clusters := map[string]bool{}
-	var found []string
-	var probes sync.WaitGroup
-	for i, ep := range c.transport.Endpoints() {
-		probes.Go(func() {
-			id := c.transport.ProbeClusterID(ctx, ep)
-			if id == "" {
-				return
+	endpoints := c.transport.Endpoints()
+	urls := mapSlice(endpoints, func(ep *transport.Endpoint) string { return ep.URL })
+	first := true
+	mismatch := compareClusters(urls, func(i int) string { return c.transport.ProbeClusterID(ctx, endpoints[i]) },
+		func(i int, mismatch string) {
+			if first || i == 0 { // so that an unresponsive first endpoint costs no attempt
+				c.transport.StartAt(endpoints[i])
 			}
+			first = false
+			time.AfterFunc(clusterCheckGrace, unblock)
 			check.mu.Lock()
 			defer check.mu.Unlock()
-			if len(found) == 0 || i == 0 { // so that an unresponsive first endpoint costs no attempt
-				c.transport.StartAt(ep)
-			}
-			time.AfterFunc(clusterCheckGrace, unblock)
-			clusters[id], found = true, append(found, fmt.Sprintf("%s is in %s", ep.URL, id))
-			if len(clusters) > 1 {
-				slices.Sort(found)
-				check.mismatch = "endpoints belong to different clusters: " + strings.Join(found, ", ")
-			}
+			check.mismatch = cmp.Or(mismatch, check.mismatch)
 		})
-	}
-	probes.Wait()
-	if len(clusters) > 1 {
-		c.log.Error("endpoints belong to different clusters", "endpoints", found)
+	if mismatch != "" {
+		c.log.Error("endpoints belong to different clusters", "detail", mismatch)
 	}
 	check.mu.Lock()
 	defer check.mu.Unlock()
-	check.running, check.nextAt = false, time.Now().Add(clusterCheckInterval)
-	if len(clusters) < 2 {
-		check.mismatch = ""
-		check.passed.Store(true)
+	check.running, check.nextAt, check.mismatch = false, time.Now().Add(clusterCheckInterval), mismatch
+	check.passed.Store(mismatch == "")
+}
+
+// CheckCluster returns [ErrForked] if the [RPCClient.Nodes] belong to different clusters, each of which would
+// grant the same locks (HF-11.13). It ignores those that fail, or that have not responded when ctx is done or
+// grace has passed since the first response. Later calls use only the latest epoch that it finds (HF-11.22).
+func (c *RPCClient) CheckCluster(ctx context.Context, grace time.Duration) error {
+	nodes := c.Nodes()
+	if len(nodes) < 2 {
+		return nil
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	probe := func(i int) string {
+		once := CallOptions{Only: &nodes[i], KeepTrying: func(error) bool { return false }}
+		resp, _ := Call(ctx, c, once, func(ctx context.Context, n Node) (*v1.GetLockResponse, error) {
+			req := &v1.GetLockRequest{Name: transport.ClusterProbeLockName, Stale: true}
+			return holdfastv1connect.NewLockServiceClient(n, n.URL()).GetLock(ctx, req)
+		})
+		return resp.GetCluster().GetClusterId()
+	}
+	return forkedError(compareClusters(mapSlice(nodes, Node.URL), probe, func(int, string) { time.AfterFunc(grace, cancel) }))
+}
+
+// compareClusters calls probe concurrently for each URL, and describes the cluster IDs that it returns if they
+// differ. probe returns "" for a failure. After each success, responded receives the result so far, one call at a time.
+func compareClusters(urls []string, probe func(i int) string, responded func(i int, mismatch string)) (mismatch string) {
+	var mu sync.Mutex
+	var probes sync.WaitGroup
+	clusters, found := map[string]bool{}, make([]string, len(urls))
+	for i, url := range urls {
+		probes.Go(func() {
+			id := probe(i)
+			if id == "" {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			clusters[id], found[i] = true, url+" is in "+id
+			if len(clusters) > 1 {
+				listed := slices.DeleteFunc(slices.Clone(found), func(s string) bool { return s == "" })
+				mismatch = "endpoints belong to different clusters: " + strings.Join(listed, ", ")
+			}
+			responded(i, mismatch)
+		})
+	}
+	probes.Wait()
+	return mismatch
+}
+
+// forkedError returns nil if there is no mismatch.
+func forkedError(mismatch string) error {
+	if mismatch == "" {
+		return nil
+	}
+	return &Error{Reason: ErrForked, Message: mismatch, Hint: "correct the endpoints or stop the foreign node"}
 }

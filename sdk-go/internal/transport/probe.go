@@ -25,7 +25,7 @@ const (
 
 	// The locks that probes read. They need not exist, and every principal may probe them.
 	probeLockName        = "holdfast"
-	clusterProbeLockName = "holdfast/cluster-id"
+	ClusterProbeLockName = "holdfast/cluster-id"
 )
 
 // startProbeLocked probes ep in the background unless it was probed recently.
@@ -115,7 +115,7 @@ func (t *Transport) ProbeClusterID(ctx context.Context, ep *Endpoint) string {
 	var resp *v1.GetLockResponse
 	svc := ep.services(ControlPool)
 	_ = t.authenticated(ctx, CallOptions{}, func(ctx context.Context) (err error) {
-		resp, err = svc.probe(ctx, clusterProbeLockName)
+		resp, err = svc.probe(ctx, ClusterProbeLockName)
 		return err
 	})
 	if isFirst := resp != nil && !t.probed.Swap(true); !isFirst && ep != t.Endpoints()[0] {

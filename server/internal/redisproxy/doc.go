@@ -18,7 +18,7 @@
 //	server.go         accepts and evicts connections
 //	conn.go           the commands of a connection: authentication, scripts and the handshake
 //	tenants.go        API clients by credential; script caches and connections by principal
-//	cluster_check.go  keeps all credentials in one cluster
+//	binding.go        keeps all credentials in one cluster
 //	commands.go       the commands on keys
 //	transaction.go    buffers their writes, and derives the net effect
 //	execute.go        the loop above, and the RPCs

@@ -1,12 +1,15 @@
 package cmdutil
 
 import (
+	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 )
 
 // Connection holds validated connection settings.
@@ -130,4 +133,28 @@ func (env *Env) Close() {
 	if env.rpc != nil {
 		env.rpc.Close()
 	}
+}
+
+// ProbeTimeout bounds a check of one endpoint.
+const ProbeTimeout = 2 * time.Second
+
+// ClusterCheckGrace limits how long an unresponsive endpoint delays an acquire.
+const ClusterCheckGrace = 250 * time.Millisecond
+
+// CheckOneCluster returns an error if the configured endpoints belong to different clusters
+// (HF-11.13). It ignores endpoints that do not respond within ProbeTimeout, or within grace of the
+// first response. Later calls use only the latest epoch that it finds (HF-11.22).
+func (env *Env) CheckOneCluster(ctx context.Context, grace time.Duration) error {
+	c, err := env.client()
+	if err != nil {
+		return err
+	}
+	c.Nodes() // resolves the names, which must not use up the timeout
+	ctx, cancel := context.WithTimeout(ctx, min(ProbeTimeout, env.Timeout))
+	defer cancel()
+	err = c.CheckCluster(ctx, grace)
+	if forked, ok := errors.AsType[*holdfast.Error](err); ok {
+		return exit.Errorf(exit.Failed, "each cluster grants the same locks independently; "+forked.Hint, "%s", output.Printable(forked.Message))
+	}
+	return err
 }

@@ -14,7 +14,7 @@ import (
 func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	a, b := holdfasttest.Start(t), holdfasttest.Start(t)
 	f := start(t, func(c *Config) { c.Cluster = []holdfast.Option{holdfast.Endpoints(a.URL(), b.URL())} })
-	f.dial().run(`SET k v NX EX 100 -> -ERR ...is in cluster...--endpoints...(FORKED)`)
+	f.dial().run(`SET k v NX EX 100 -> -ERR ...different clusters...--endpoints...(FORKED)`)
 }
 
 // divertingTransport sends all requests to another host, once that is set.

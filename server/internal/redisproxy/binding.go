@@ -22,13 +22,15 @@ func (s *Server) verifyCluster(ctx context.Context, b *backend) error {
 	if b.inCluster.Load() {
 		return nil
 	}
-	keepTrying := func(err error) bool { return !errors.Is(err, holdfast.ErrForked) }
-	id, err := s.readClusterID(ctx, b.client, holdfast.CallOptions{Idempotent: true, KeepTrying: keepTrying})
+	id, err := s.readClusterID(ctx, b.client)
 	if err != nil {
 		return err
 	}
 	if s.clusterID.Load() == nil {
-		if err := s.compareEndpoints(ctx, b.client, id); err != nil {
+		if err := b.client.CheckCluster(ctx, clusterCheckGrace); err != nil {
+			return err
+		}
+		if _, err := s.readClusterID(ctx, b.client); err != nil { // the check may have found a later epoch
 			return err
 		}
 		s.clusterID.CompareAndSwap(nil, &id)
@@ -40,32 +42,9 @@ func (s *Server) verifyCluster(ctx context.Context, b *backend) error {
 	return nil
 }
 
-// compareEndpoints fails if an endpoint reports another cluster than id. It ignores those that do not respond.
-func (s *Server) compareEndpoints(ctx context.Context, client *holdfast.RPCClient, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, clusterCheckGrace)
-	defer cancel()
-	nodes := client.Nodes()
-	results := make(chan error, len(nodes))
-	for _, n := range nodes {
-		go func() {
-			other, err := s.readClusterID(ctx, client, holdfast.CallOptions{Only: &n, KeepTrying: func(error) bool { return false }})
-			if err != nil || other == id {
-				results <- nil
-				return
-			}
-			results <- fmt.Errorf("%w: %s is in cluster %s, but another endpoint is in %s", holdfast.ErrForked, n.URL(), other, id)
-		}()
-	}
-	for range nodes {
-		if err := <-results; err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // readClusterID makes a read that every principal may make, and that is never redirected to another cluster.
-func (s *Server) readClusterID(ctx context.Context, client *holdfast.RPCClient, opts holdfast.CallOptions) (string, error) {
+func (s *Server) readClusterID(ctx context.Context, client *holdfast.RPCClient) (string, error) {
+	opts := holdfast.CallOptions{Idempotent: true, KeepTrying: func(err error) bool { return !errors.Is(err, holdfast.ErrForked) }}
 	resp, err := holdfast.Call(ctx, client, opts, func(ctx context.Context, n holdfast.Node) (*v1.GetLockResponse, error) {
 		resp, err := holdfastv1connect.NewLockServiceClient(n, n.URL()).GetLock(ctx, &v1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
 		if err != nil {
