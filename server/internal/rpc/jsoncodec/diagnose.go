@@ -38,13 +38,18 @@ func diagnose(data []byte, message protoreflect.MessageDescriptor, err error) *v
 	if len(bytes.TrimSpace(data)) == 0 {
 		return apierror.Invalid("body", "empty", "send a JSON object, such as {}")
 	}
-	match := errorPattern.FindStringSubmatch(err.Error())
-	if match == nil {
+	w := walker{decoder: json.NewDecoder(bytes.NewReader(data))}
+	var line, column int
+	if match := errorPattern.FindStringSubmatch(err.Error()); match != nil {
+		line, _ = strconv.Atoi(match[1])
+		column, _ = strconv.Atoi(match[2])
+		w.offset, w.cause = offsetOf(data, line, column), strings.ToValidUTF8(match[3], "?")
+	} else if escape := bytes.LastIndex(data, []byte(`\u`)); escape >= 0 && json.Valid(data) {
+		// protojson reports the end of the input if there is no room for the second half of a surrogate pair.
+		w.offset, w.cause = int64(escape), "invalid escape sequence"
+	} else {
 		return apierror.Invalid("body", "incomplete or too deeply nested JSON", "")
 	}
-	line, _ := strconv.Atoi(match[1])
-	column, _ := strconv.Atoi(match[2])
-	w := walker{decoder: json.NewDecoder(bytes.NewReader(data)), offset: offsetOf(data, line, column), cause: strings.ToValidUTF8(match[3], "?")}
 	w.decoder.UseNumber()
 	if detail := w.object(message, ""); detail != nil && !w.malformed {
 		return detail

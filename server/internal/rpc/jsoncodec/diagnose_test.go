@@ -40,6 +40,7 @@ func TestUnmarshalExplainsMalformedJSON(t *testing.T) {
 		{`{"sessionId": "x"}`, "session_id", `session_id: invalid value for uint64 field sessionId: "x"; ` + uint64Range},
 		{`{"sessionId": 1.5}`, "session_id", `session_id: invalid value for uint64 field sessionId: 1.5; ` + uint64Range},
 		{`{"reentrant": "yes"}`, "reentrant", `reentrant: invalid value for bool field reentrant: "yes"`},
+		{`{"name": "\ud800"}`, "name", "name: invalid escape sequence"},
 		{`{"name": "\ud800abcdef"}`, "name", `name: invalid escape code "abcdef" in string`},
 		{"{\"name\": \"\xff\"}", "name", "name: invalid UTF-8 in string"},
 		{`{"sessionId": "` + strings.Repeat("y", 1000) + `"}`, "session_id",
