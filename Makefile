@@ -144,7 +144,7 @@ soak: $(SOAK_TESTS) model chaos chaos-moves fuzz ## Run model, chaos, chaos-move
 
 .PHONY: bench
 bench: $(BENCH_NEEDS) ## Run the benchmarks and update docs/benchmarks. SECTIONS=names, AGAINST=revision, SMOKE=1.
-	.bin/bench $(if $(SMOKE),-smoke) $(if $(AGAINST),-against '$(AGAINST)') $(BENCH_FLAGS) $(SECTIONS)
+	.bin/bench $(if $(SMOKE),-smoke) $(BENCH_OPTIONS) $(BENCH_FLAGS) $(SECTIONS)
 
 .PHONY: help
 help:

@@ -222,6 +222,13 @@
       </modules>
     </profile>
     <profile>
+      <!-- Also builds the worker of `make bench`. -->
+      <id>bench</id>
+      <modules>
+        <module>../conformance/bench/workers/java</module>
+      </modules>
+    </profile>
+    <profile>
       <!-- Also builds the ShedLock and Spring modules (`make integrations-java`). -->
       <id>integrations</id>
       <modules>

@@ -8,7 +8,7 @@ export default defineConfig(
   {
     languageOptions: {
       parserOptions: {
-        project: ["./tsconfig.test.json", "../conformance/drivers/ts/tsconfig.json"],
+        project: ["./tsconfig.test.json", "../conformance/drivers/ts/tsconfig.json", "../conformance/bench/workers/ts/tsconfig.json"],
         tsconfigRootDir: import.meta.dirname,
       },
     },

@@ -2,6 +2,9 @@ module github.com/holdfast-dev/holdfast/conformance/bench
 
 go 1.26.0
 
+// There is no Go in the workers of the other languages.
+ignore ./workers
+
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/go-zookeeper/zk v1.0.4

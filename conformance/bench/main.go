@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -21,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/suite"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/system"
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/worker"
 )
 
 func main() {
@@ -30,15 +33,55 @@ func main() {
 	flag.IntVar(&s.Rounds, "rounds", 3, "samples per point")
 	flag.DurationVar(&s.Window, "window", 2*time.Second, "length of a sample")
 	flag.StringVar(&s.Against, "against", "", "revision from which .bin/holdfast-against was built")
+	flag.IntVar(&s.Trials, "trials", 20, "trials of each fault in the failover section")
+	flag.IntVar(&s.Crowd, "crowd", 10_000, "clients in the crowd section")
+	flag.Func("interfaces", "regexp that selects interfaces; the output goes to "+suite.CacheDir+"/partial", selector(&s.Interfaces))
+	flag.Func("operations", "regexp that selects operations or faults, likewise", selector(&s.Operations))
+	isWorker := flag.Bool("worker", false, "run as a child process of a section")
 	flag.Parse()
 	if s.Smoke {
-		s.Rounds, s.Window, *out = 1, 600*time.Millisecond, cmp.Or(*out, suite.CacheDir+"/smoke")
+		s.Rounds, s.Trials, s.Window, *out = 1, 2, 600*time.Millisecond, cmp.Or(*out, suite.CacheDir+"/smoke")
 	}
+	if s.Interfaces != nil || s.Operations != nil {
+		*out = cmp.Or(*out, suite.CacheDir+"/partial")
+	}
+	all := regexp.MustCompile("")
+	s.Interfaces, s.Operations = cmp.Or(s.Interfaces, all), cmp.Or(s.Operations, all)
 	log.SetFlags(log.Ltime)
 	debug.SetGCPercent(400) // as in `holdfast bench`, for the clients of all systems
-	if err := run(&s, flag.Args(), cmp.Or(*out, "docs/benchmarks")); err != nil {
+	var err error
+	if *isWorker {
+		err = work(context.Background(), flag.Arg(0), flag.Arg(1))
+	} else {
+		err = run(&s, flag.Args(), cmp.Or(*out, "docs/benchmarks"))
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+// selector parses a flag as a regular expression that ignores case.
+func selector(target **regexp.Regexp) func(string) error {
+	return func(text string) (err error) {
+		*target, err = regexp.Compile("(?i)" + text)
+		return err
+	}
+}
+
+// work runs a crowd that is given as JSON, or the Go worker of a flavor with its endpoints.
+func work(ctx context.Context, flavor, argument string) error {
+	if flavor != "crowd" {
+		return worker.Serve(ctx, flavor, strings.Split(argument, ","), os.Stdin, os.Stdout)
+	}
+	var crowd worker.Crowd
+	if err := json.Unmarshal([]byte(argument), &crowd); err != nil {
+		return err
+	}
+	result, err := crowd.Run(ctx)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(os.Stdout).Encode(result)
 }
 
 // run measures the sections and regenerates the page. A section that fails keeps its previous data, and
@@ -77,8 +120,8 @@ func run(s *suite.Suite, sections []string, out string) error {
 
 // prepare validates the settings, and sets the suite's commit and directory.
 func prepare(ctx context.Context, s *suite.Suite) error {
-	if s.Rounds < 1 || s.Window <= 0 {
-		return errors.New("-rounds and -window must be positive")
+	if min(s.Rounds, s.Trials, s.Crowd) < 1 || s.Window <= 0 {
+		return errors.New("-rounds, -trials, -crowd and -window must be positive")
 	}
 	// Inherited settings would change the servers, or send the load to another cluster.
 	for _, variable := range os.Environ() {

@@ -3,18 +3,42 @@
 BENCH := GOWORK=off go -C conformance/bench
 COUNT ?= 6
 
-SECTIONS ?= callers clients contended saturation latency failover durability memory sessions overload sdks shards $(if $(AGAINST),revision)
+SECTIONS ?= callers clients contended interfaces quota saturation latency failover durability memory sessions crowd overload shards $(if $(AGAINST),revision)
+
+BENCH_OPTIONS := $(if $(AGAINST),-against '$(AGAINST)') $(if $(TRIALS),-trials $(TRIALS)) \
+	$(if $(INTERFACES),-interfaces '$(INTERFACES)') $(if $(OPERATIONS),-operations '$(OPERATIONS)')
 
 # Only what the selected sections need is built or installed.
 BENCH_NEEDS := .bin/bench $(if $(SECTIONS),build) \
-	$(if $(filter callers clients contended failover memory overload,$(SECTIONS)),bench-programs) \
-	$(if $(filter sdks,$(SECTIONS)),python-setup java-driver ts-setup) \
+	$(if $(filter callers clients contended interfaces quota failover memory overload,$(SECTIONS)),bench-programs) \
+	$(if $(filter interfaces failover,$(SECTIONS)),bench-python bench-java bench-ts) \
 	$(if $(filter revision,$(SECTIONS)),.bin/holdfast-against)
 
 .PHONY: bench-programs
 bench-programs: .bin/etcd
 	@$(REQUIRE) redis-server debian redis-server
 	@$(REQUIRE) /usr/share/zookeeper/bin/zkServer.sh debian zookeeper
+
+# The workers of the other languages, with their peers' clients.
+WORKERS := conformance/bench/workers
+
+.PHONY: bench-python bench-java bench-ts
+bench-python: .cache/bench/python/ready
+
+.cache/bench/python/ready: $(WORKERS)/python/requirements.txt | python-setup
+	rm -rf $(@D)
+	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --target $(@D) -r $<
+	@touch $@
+
+bench-java:
+	$(MVN) -Pbench package -Dmaven.test.skip
+
+bench-ts: ts-setup $(WORKERS)/ts/node_modules/ready
+	sdk-ts/node_modules/.bin/tsc -p $(WORKERS)/ts
+
+$(WORKERS)/ts/node_modules/ready: $(WORKERS)/ts/package-lock.json
+	cd $(WORKERS)/ts && npm ci --silent --ignore-scripts --no-audit --no-fund
+	@touch $@
 
 .PHONY: .bin/holdfast-against
 .bin/holdfast-against:
@@ -50,11 +74,15 @@ bench-observability:
 bench-go: .bin/benchstat
 	@conformance/bench/go-benchmarks.sh '$(COUNT)' '$(ONLY)' '$(AGAINST)'
 
-# Test and lint the benchmark module, which is outside the Go workspace. It is a step of `make lint`.
+# Test and lint the benchmark module, which is outside the Go workspace, and lint its workers. It is a step of
+# `make lint`, and java-lint covers the Java worker.
 .PHONY: bench-check
-bench-check: .bin/golangci-lint
+bench-check: .bin/golangci-lint bench-python bench-ts
 	$(BENCH) test -vet=off ./...
 	cd conformance/bench && GOWORK=off $(GOLANGCI_LINT)
+	cd sdk-python && .venv/bin/ruff check --config pyproject.toml ../$(WORKERS)/python
+	cd sdk-python && PYTHONPATH=$(ROOT)/.cache/bench/python .venv/bin/mypy --config-file ../$(WORKERS)/python/mypy.ini ../$(WORKERS)/python
+	sdk-ts/node_modules/.bin/eslint -c sdk-ts/eslint.config.js $(WORKERS)/ts
 
 .PHONY: .bin/bench
 .bin/bench:

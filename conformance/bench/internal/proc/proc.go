@@ -120,9 +120,9 @@ func (p *Process) ExitSummary() string {
 	return fmt.Sprintf("%s exited (%s)\n%s", p.Name, p.cmd.ProcessState, p.LogTail())
 }
 
-// LogTail returns the last eight lines of the log file, indented.
+// LogTail returns the last 20 lines of the log file, indented.
 func (p *Process) LogTail() string {
-	const lines = 8
+	const lines = 20
 	text, err := os.ReadFile(p.logFile)
 	if err != nil {
 		return err.Error()

@@ -68,8 +68,13 @@ func statusBytes(status []byte, key string) (int64, error) {
 }
 
 // OwnCPU returns the user and system CPU time that the calling process has used.
-func OwnCPU() (time.Duration, error) {
+func OwnCPU() (time.Duration, error) { return usedCPU(syscall.RUSAGE_SELF) }
+
+// ChildrenCPU returns the user and system CPU time of the children that have exited.
+func ChildrenCPU() (time.Duration, error) { return usedCPU(syscall.RUSAGE_CHILDREN) }
+
+func usedCPU(who int) (time.Duration, error) {
 	var usage syscall.Rusage
-	err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	err := syscall.Getrusage(who, &usage)
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano()), err
 }

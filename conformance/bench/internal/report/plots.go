@@ -33,8 +33,7 @@ type panel struct {
 	xLabel  string
 	x       results.Metric // if empty, the samples' X is plotted
 	linear  bool           // otherwise both axes are logarithmic
-	bars    bool           // one bar per series, for the samples whose X is at
-	at      int
+	bars    bool           // one bar per series
 }
 
 const opsLabel = "Operations per second"
@@ -58,10 +57,6 @@ var figures = map[string][]panel{
 	},
 	"memory": {
 		{section: "memory", title: "Peak resident memory of the largest node (MiB)", y: results.PeakRSS, xLabel: "Held locks", linear: true},
-	},
-	"sdks": {
-		{section: "sdks", title: opsLabel + ", 1 caller", y: results.Throughput, bars: true, at: 1},
-		{section: "sdks", title: opsLabel + ", 256 callers", y: results.Throughput, bars: true, at: 256},
 	},
 }
 
@@ -174,7 +169,10 @@ func (spec panel) addLines(p *plot.Plot, s results.Section) error {
 func (spec panel) addBars(p *plot.Plot, s results.Section) error {
 	var labels plot.ConstantTicks
 	for i, series := range s.Series() {
-		value, y := s.At(series, spec.at, spec.y), float64(-i)
+		value, y := s.At(series, 0, spec.y), float64(-i)
+		if value.Count == 0 {
+			continue
+		}
 		bar, err := plotter.NewBarChart(plotter.Values{value.Median}, 16)
 		if err != nil {
 			return err
@@ -191,6 +189,9 @@ func (spec panel) addBars(p *plot.Plot, s results.Section) error {
 		}
 		p.Add(bar, whisker)
 		labels = append(labels, plot.Tick{Value: y, Label: series + ": " + number(value.Median)})
+	}
+	if len(labels) == 0 {
+		return nil
 	}
 	p.Y.Tick.Marker, p.Y.Min, p.Y.Max = labels, p.Y.Min-0.5, p.Y.Max+0.5
 	p.Y.Tick.Width, p.Y.Width, p.Y.Padding = 0, 0, 2*margin // leaves room for a wider fallback font

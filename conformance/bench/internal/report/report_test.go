@@ -61,7 +61,7 @@ func TestPageDerivesRatiosModelAndTables(t *testing.T) {
 		"| Relative to etcd | 2× |", "| Relative to etcd, secured | 3× |",
 		"| 4×1,024 | 2 | 233,000 |", "| 4×1,024 | 8 | 350,000 |", "| 90,000 | 0.667 | 0.8 |",
 		"| 1,000 | 1,000 | 6 (6 to 6) | 8 (8 to 8) |", "| 5,000 | 3,000 |",
-		"| Holdfast | 90 (90 to 90) | 800 (700 to 1,100) |", notMeasured,
+		"| Holdfast | 3 | 90 | 90 | 800 | 1,100 |", notMeasured,
 		"| Ops/s, callers: 1 | 900 (900 to 900) | 600 (600 to 600) | 1.5 |",
 		"busy with other work (failover)", "2 operations failed",
 		"| etcd (ops/s) | 500 | 5 |\n| Bystanders that lost their lock | 0 | 49 |",
@@ -72,6 +72,47 @@ func TestPageDerivesRatiosModelAndTables(t *testing.T) {
 	}
 	if svg := read(t, dir, "throughput.svg"); !strings.Contains(svg, results.EtcdSecured) || strings.Contains(svg, "NaN") {
 		t.Errorf("want a plot of %s without NaN, got:\n%s", results.EtcdSecured, svg)
+	}
+}
+
+func TestTablesShowWhereAPeerWins(t *testing.T) {
+	var interfaces, failover, quota, crowd results.Section
+	add := func(operation, series string, size int, time float64) {
+		interfaces.AddOperation(operation, series, size, results.Values{results.StepTime: time, results.StepCPU: time / 2})
+	}
+	add("lock", "Python, kazoo", 1, 3000)
+	add("lock", "Python, blocking", 1, 1000)
+	add("shared", "Python, kazoo", 1, 500)
+	add("shared", "Python, blocking", 1, 1000)
+	add("multi", "Python, blocking", 2, 800)
+	for trial := range 100 {
+		failover.Add(results.Etcd, 0, results.Values{results.AfterSilence: float64(100 - trial)})
+	}
+	quota.Add(results.Holdfast, 256, results.Values{results.Throughput: 400, results.Quota: 0.25})
+	quota.Add(results.Etcd, 256, results.Values{results.Throughput: 800, results.Quota: 0.25})
+	crowd.Add(results.HoldfastSecured, 10_000, results.Values{results.Checked: 150_000, results.LostSessions: 7, results.AcquireP50: 2, results.AcquireP99: 9})
+	dir := t.TempDir()
+	for name, s := range map[string]results.Section{"interfaces": interfaces, "failover": failover, "quota": quota, "crowd": crowd} {
+		if err := s.Save(dir, name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := Write(dir); err != nil {
+		t.Fatal(err)
+	}
+	text := read(t, dir, "README.md")
+	for _, want := range []string{
+		"### Python\n\n| Operation | Size | blocking | kazoo | Relative to kazoo |",
+		"| Acquire and release | callers: 1 | 1,000 / 500 | 3,000 / 1,500 | 3× |",
+		"| Shared lock | other holders: 1 | 1,000 / 500 | 500 / 250 | **0.5×** |",
+		"| Multi-lock | names: 2 | 800 / 400 |  |  |",
+		"| etcd | 100 | n/a | n/a | 50.5 | 95 |",
+		"| etcd | 256 | 0.25 | 800 (800 to 800) | **0.5×** |",
+		"| 10,000 | 150,000 | 0 | 7 | 2 | 9 |",
+	} {
+		if !strings.Contains(text, want) {
+			t.Fatalf("the page lacks %q:\n%s", want, text)
+		}
 	}
 }
 

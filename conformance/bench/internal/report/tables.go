@@ -26,9 +26,36 @@ func (p page) Failover() string {
 	s := p.sections["failover"]
 	var rows [][]string
 	for _, series := range s.Series() {
-		rows = append(rows, []string{series, withRange(s.At(series, 0, results.AfterKill)), withRange(s.At(series, 0, results.AfterSilence))})
+		kill, silence := s.At(series, 0, results.AfterKill), s.At(series, 0, results.AfterSilence)
+		rows = append(rows, []string{series, exact(max(kill.Count, silence.Count)),
+			number(kill.Median), number(kill.P95), number(silence.Median), number(silence.P95)})
 	}
-	return table(rows, "System", "Leader killed (ms)", "Leader silent (ms)")
+	return table(rows, "Client", "Trials", "Leader killed: median (ms)", "P95", "Leader silent: median (ms)", "P95")
+}
+
+// Quota returns the table of separate clients under a CPU quota for each node.
+func (p page) Quota() string {
+	s := p.sections["quota"]
+	var rows [][]string
+	for _, x := range s.Xs() {
+		for _, series := range s.Series() {
+			rate := s.At(series, x, results.Throughput)
+			rows = append(rows, []string{series, exact(x), number(s.At(series, x, results.Quota).Median), withRange(rate),
+				speedup(s.At(results.Holdfast, x, results.Throughput).Median / rate.Median)})
+		}
+	}
+	return table(rows, "System", "Clients", "Cores per node", "Ops/s", "Holdfast, relative to it")
+}
+
+// Crowd returns the table of separate, secured clients that lock now and then.
+func (p page) Crowd() string {
+	var rows [][]string
+	for _, sample := range p.sections["crowd"].Samples {
+		v := sample.Values
+		rows = append(rows, []string{exact(sample.X), exact(v[results.Checked]), exact(v[results.Failed]), exact(v[results.LostSessions]),
+			number(v[results.AcquireP50]), number(v[results.AcquireP99])})
+	}
+	return table(rows, "Clients", "Grants", "Failures", "Lost sessions", "Acquire P50 (ms)", "Acquire P99 (ms)")
 }
 
 // Durability describes how many locks survived a crash of all nodes.

@@ -25,6 +25,7 @@ const (
 	Unpaced = "Clients that never pause"
 
 	Secured = ", secured" // the suffix of any secured series
+	Spread  = ", spread"  // the suffix of a series whose clients use all nodes
 )
 
 // Loads that both the measurements and the capacity model refer to.
@@ -59,6 +60,9 @@ const (
 	AfterSilence Metric = "after_silence_ms"
 	Surviving    Metric = "surviving_locks"
 	LostLocks    Metric = "lost_locks"
+	LostSessions Metric = "lost_sessions"
+	StepTime     Metric = "us_per_step" // elapsed time divided by the steps of all callers
+	StepCPU      Metric = "client_us_per_step"
 	PeakRSS      Metric = "peak_rss_mib"
 	Cycles       Metric = "cycles_per_second"
 	ResolveP50   Metric = "resolve_p50_ms"
@@ -72,9 +76,10 @@ type Values map[Metric]float64
 
 // Sample is one round of one point.
 type Sample struct {
-	Series string `json:"series"`
-	X      int    `json:"x"` // what the section varies, such as the number of callers
-	Values Values `json:"values"`
+	Series    string `json:"series"`
+	Operation string `json:"operation,omitempty"` // only in the interfaces section
+	X         int    `json:"x"`                   // what the section varies, such as the number of callers
+	Values    Values `json:"values"`
 }
 
 // Section is one data file. Sections can be measured separately, so each records its own conditions.
@@ -92,11 +97,20 @@ type Section struct {
 }
 
 // Add records a sample, rounded to three decimals.
-func (s *Section) Add(series string, x int, values Values) {
+func (s *Section) Add(series string, x int, values Values) { s.AddOperation("", series, x, values) }
+
+// AddOperation is like Add, for a section that measures several operations.
+func (s *Section) AddOperation(operation, series string, x int, values Values) {
 	for metric, v := range values {
 		values[metric] = math.Round(v*1000) / 1000
 	}
-	s.Samples = append(s.Samples, Sample{series, x, values})
+	s.Samples = append(s.Samples, Sample{series, operation, x, values})
+}
+
+// Only returns the section with the samples of one operation.
+func (s Section) Only(operation string) Section {
+	s.Samples = slices.DeleteFunc(slices.Clone(s.Samples), func(sample Sample) bool { return sample.Operation != operation })
+	return s
 }
 
 // Series returns the names of the series in the order of their first samples.
@@ -126,8 +140,11 @@ func (s Section) Total(metric Metric) (sum float64) {
 	return sum
 }
 
-// Summary describes the rounds of a point. All fields are NaN if it was not measured.
-type Summary struct{ Min, Median, Max float64 }
+// Summary describes the rounds of a point. The figures are NaN if it was not measured.
+type Summary struct {
+	Min, Median, P95, Max float64
+	Count                 int
+}
 
 // At summarizes one point.
 func (s Section) At(series string, x int, metric Metric) Summary {
@@ -139,10 +156,10 @@ func (s Section) At(series string, x int, metric Metric) Summary {
 	}
 	n := len(rounds)
 	if n == 0 {
-		return Summary{math.NaN(), math.NaN(), math.NaN()}
+		return Summary{math.NaN(), math.NaN(), math.NaN(), math.NaN(), 0}
 	}
 	slices.Sort(rounds)
-	return Summary{rounds[0], (rounds[(n-1)/2] + rounds[n/2]) / 2, rounds[n-1]}
+	return Summary{rounds[0], (rounds[(n-1)/2] + rounds[n/2]) / 2, rounds[(95*n+99)/100-1], rounds[n-1], n}
 }
 
 // Save writes the section to dir/data/NAME.json.

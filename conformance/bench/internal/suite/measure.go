@@ -19,6 +19,7 @@ type workload struct {
 	clients   int           // per cluster
 	callers   int           // per client
 	contended bool          // all callers use the same lock
+	spread    bool          // clients use all nodes instead of the leader
 	window    time.Duration // the warm-up takes another quarter of this
 	during    func() error  // if set, the window lasts while it runs
 }
@@ -26,11 +27,18 @@ type workload struct {
 // maxConnecting limits concurrent handshakes, so that none of them times out.
 const maxConnecting = 64
 
+// anyNode makes connect spread the clients over the nodes.
+const anyNode = -1
+
 // connect creates clients and combines them into one.
 func connect(ctx context.Context, cluster system.System, node, clients, callers int) (system.Client, error) {
 	each, slots := make([]system.Client, clients), make(chan struct{}, maxConnecting)
 	err := load.Each(clients, func(i int) (err error) {
 		slots <- struct{}{}
+		node := node
+		if node == anyNode {
+			node = i % len(cluster.Nodes())
+		}
 		if each[i], err = cluster.Connect(ctx, node, callers); err == nil {
 			err = each[i].Callers[0].Once(ctx, fmt.Sprint(system.Prefix, "connect-", i)) // Some clients connect lazily.
 		}
@@ -67,7 +75,11 @@ func (s *Suite) measure(ctx context.Context, w workload, clusters ...system.Syst
 	leaders, clients := make([]int, len(clusters)), make([]system.Client, len(clusters))
 	err := load.Each(len(clusters), func(i int) (err error) {
 		if leaders[i], err = clusters[i].Leader(ctx); err == nil {
-			clients[i], err = connect(ctx, clusters[i], leaders[i], w.clients, w.callers)
+			node := leaders[i]
+			if w.spread {
+				node = anyNode
+			}
+			clients[i], err = connect(ctx, clusters[i], node, w.clients, w.callers)
 		}
 		return err
 	})

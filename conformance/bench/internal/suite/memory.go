@@ -9,6 +9,9 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/system"
 )
 
+// orders starts the names of held locks.
+const orders = system.Prefix + "order-"
+
 // memory measures the peak resident memory of the largest node on the way to X held locks.
 func (s *Suite) memory(ctx context.Context) error {
 	return alternate(1, []string{results.Holdfast, limitedMemory, results.Etcd, results.Redis}, func(series string) error {
@@ -36,7 +39,7 @@ func (s *Suite) fill(ctx context.Context, series string, cluster system.System, 
 	defer cancel() // Close need not wait for the release of a million locks.
 	releases, held := make([]load.Release, steps[len(steps)-1]), 0
 	for _, locks := range steps {
-		if err := hold(ctx, client.Callers, releases[:locks], held); err != nil {
+		if err := hold(ctx, client.Callers, orders, releases[:locks], held); err != nil {
 			return err
 		}
 		held = locks
@@ -55,10 +58,10 @@ func (s *Suite) fill(ctx context.Context, series string, cluster system.System, 
 }
 
 // hold acquires a new lock for each element of releases[from:].
-func hold(ctx context.Context, callers []load.Acquire, releases []load.Release, from int) error {
+func hold(ctx context.Context, callers []load.Acquire, prefix string, releases []load.Release, from int) error {
 	return load.Each(len(callers), func(caller int) (err error) {
 		for i := from + caller; i < len(releases) && err == nil; i += len(callers) {
-			releases[i], err = callers[caller](ctx, fmt.Sprintf("%sorder-%07d", system.Prefix, i))
+			releases[i], err = callers[caller](ctx, fmt.Sprintf("%s%07d", prefix, i))
 		}
 		return err
 	})

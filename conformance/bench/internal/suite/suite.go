@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"regexp"
 	"slices"
 	"time"
 
@@ -26,7 +27,9 @@ var sections = map[string]func(*Suite, context.Context) error{
 	"memory":     (*Suite).memory,
 	"sessions":   (*Suite).sessions,
 	"overload":   (*Suite).overload,
-	"sdks":       (*Suite).sdks,
+	"interfaces": (*Suite).interfaces,
+	"quota":      (*Suite).quota,
+	"crowd":      (*Suite).crowd,
 	"shards":     (*Suite).shards,
 	"revision":   (*Suite).revision,
 	"profile":    (*Suite).profile,
@@ -56,6 +59,10 @@ type Suite struct {
 	Rounds  int
 	Window  time.Duration // the length of a sample; some sections use a multiple
 	Smoke   bool          // use small loads
+	Trials  int           // of each fault in the failover section
+	Crowd   int           // clients in the crowd section
+	// Interfaces and Operations select the parts of the interfaces and failover sections.
+	Interfaces, Operations *regexp.Regexp
 
 	section   *results.Section
 	zookeeper system.System // kept between rounds and sections, because its warm-up is long
@@ -64,7 +71,7 @@ type Suite struct {
 
 // Run measures one section.
 func (s *Suite) Run(ctx context.Context, name string) (results.Section, error) {
-	if !slices.Contains([]string{"callers", "clients", "contended"}, name) {
+	if !slices.Contains([]string{"callers", "clients", "contended", "interfaces", "quota"}, name) {
 		s.Close()
 	}
 	before := results.CPUTicks()

@@ -35,6 +35,10 @@ type System interface {
 	Kill()
 	// Nodes returns the server processes.
 	Nodes() []*proc.Process
+	// Addresses returns the address at which each node serves clients.
+	Addresses() []string
+	// Restart kills a node unless it has exited, starts it again, and waits until all nodes serve.
+	Restart(ctx context.Context, node int) error
 	// Version returns the product and its version, or empty strings for Holdfast.
 	Version() (product, version string)
 	// Leader returns the leader's index in Nodes.
@@ -62,9 +66,12 @@ type servers struct {
 	addresses        []string // for clients
 	commands         []proc.Command
 	nodes            []*proc.Process
+	ready            func(context.Context) error // set by launch
 }
 
 func (s *servers) Nodes() []*proc.Process { return s.nodes }
+
+func (s *servers) Addresses() []string { return s.addresses }
 
 func (s *servers) Version() (product, version string) { return s.product, s.version }
 
@@ -73,6 +80,16 @@ func (s *servers) Kill() {
 		p.Kill()
 	}
 	s.nodes = nil
+}
+
+func (s *servers) Restart(ctx context.Context, node int) error {
+	s.nodes[node].Kill()
+	p, err := proc.Start(s.commands[node])
+	if err != nil {
+		return err
+	}
+	s.nodes[node] = p
+	return s.await(ctx, s.ready)
 }
 
 // add defines a node for launch to start.
@@ -93,10 +110,11 @@ func (s *servers) launch(ctx context.Context, findLeader func(context.Context) (
 		}
 		s.nodes = append(s.nodes, p)
 	}
-	return s.await(ctx, func(ctx context.Context) error {
+	s.ready = func(ctx context.Context) error {
 		_, err := findLeader(ctx)
 		return err
-	})
+	}
+	return s.await(ctx, s.ready)
 }
 
 // await polls until ready succeeds.

@@ -1,0 +1,70 @@
+package dev.holdfast.bench;
+
+import dev.holdfast.Handle;
+import dev.holdfast.Holdfast;
+import dev.holdfast.HoldfastClient;
+import dev.holdfast.Lockable;
+import dev.holdfast.Watch;
+import dev.holdfast.info.LockEvent;
+import java.util.concurrent.CompletableFuture;
+
+/** The SDK. Watches, listings and closing always block, because they have no form with futures. */
+final class SdkClient implements Client {
+  private final HoldfastClient client;
+  private final boolean futures;
+
+  SdkClient(String[] endpoints, boolean futures) {
+    this.client = Holdfast.connect(endpoints);
+    this.futures = futures;
+  }
+
+  private Lockable lock(Request request, String name) {
+    return switch (request.operation()) {
+      case "reentry" -> client.reentrantLock(name);
+      case "shared" -> client.lock(name).shared();
+      case "multi" -> client.lockAll(request.children().toArray(String[]::new));
+      case "semaphore" -> client.semaphore(name, Request.PERMITS);
+      default -> client.lock(name);
+    };
+  }
+
+  @Override
+  public Action acquire(Request request, String name) {
+    boolean election = request.operation().equals("election");
+    Handle handle = election ? client.election(name).campaign("candidate") : lock(request, name).acquire();
+    return handle::close;
+  }
+
+  @Override
+  public CompletableFuture<Void> cycle(Request request, String name) throws Exception {
+    if (!futures) {
+      return Client.super.cycle(request, name);
+    }
+    if (request.operation().equals("election")) {
+      return client.election(name).campaignAsync("candidate").thenCompose(Handle::releaseAsync);
+    }
+    return lock(request, name).withLockAsync(handle -> CompletableFuture.completedFuture(null));
+  }
+
+  @Override
+  public Watcher watch(String name) {
+    Watch<LockEvent> events = client.watch(name);
+    events.next();
+    return new Watcher(() -> {
+      LockEvent event;
+      do {
+        event = events.next();
+      } while (event.kind() != LockEvent.Kind.GRANTED);
+    }, events::close);
+  }
+
+  @Override
+  public long count(String prefix) {
+    return client.listLocks(prefix).filter(lock -> !lock.name().equals(prefix)).count();
+  }
+
+  @Override
+  public void close() {
+    client.closeNow();
+  }
+}
