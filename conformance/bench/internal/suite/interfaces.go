@@ -19,6 +19,9 @@ import (
 // slowClose is the number of held locks from which a close has one round, because acquiring them takes seconds.
 const slowClose = 10_000
 
+// maxFloorCallers keeps plain HTTP, which has no retries here, from being refused by overload control.
+const maxFloorCallers = 32
+
 var errNothingSelected = errors.New("-interfaces and -operations select nothing (hint: see conformance/bench/README.md)")
 
 // backends are the running systems of the interfaces section.
@@ -65,8 +68,10 @@ func (s *Suite) interfaces(ctx context.Context) error {
 		}
 	}
 	for _, operation := range operations {
-		able := slices.DeleteFunc(slices.Clone(workers), func(w workerProcess) bool { return !w.Has(operation.Name) })
 		for _, size := range sized(s, operation.Sizes, operation.Sizes[:1]) {
+			able := slices.DeleteFunc(slices.Clone(workers), func(w workerProcess) bool {
+				return !w.Has(operation.Name) || w.Role == catalog.Floor && operation.Name == catalog.Lock && size > maxFloorCallers
+			})
 			if err := s.measureOperation(ctx, b, able, operation.Name, size); err != nil {
 				return err
 			}
