@@ -7,19 +7,17 @@ import contextlib
 import os
 
 import pytest
-from connectrpc.errors import ConnectError
 
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import endpoint
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
+from holdfast._transport.errors import ConnectError
 from nodes import TransportHarness
 
 
 async def test_html_response_to_stream_leaks_no_connection(env: TransportHarness) -> None:
-    """Connect closes such a response without reading its body."""
-
     async def page(_: bytes) -> tuple[int, str, bytes]:
         return 200, "text/html", b"<p>Please log in.</p>"
 
@@ -27,7 +25,8 @@ async def test_html_response_to_stream_leaks_no_connection(env: TransportHarness
     clients = endpoint.Stubs(env.urls[0], Credentials())
     with pytest.raises(ConnectError, match="text/html"):
         await clients.lock.watch_locks(lock_pb.WatchLocksRequest()).__anext__()
-    assert not clients.http._all
+    assert clients.http._all == set(clients.http._idle)
+    clients.http.close()
 
 
 async def test_connection_is_reused(env: TransportHarness) -> None:
@@ -113,8 +112,7 @@ async def test_cancel_closes_connection_shared_with_forked_child(env: TransportH
     await env.nodes[0].received.wait()
     (node,) = env.transport.endpoints
     (connection,) = node.data.http._all
-    assert connection._transport is not None
-    child_fd = os.dup(connection._transport.get_extra_info("socket").fileno())
+    child_fd = os.dup(connection.socket.fileno())
     waiting.cancel()
     await with_timeout(wait_for_event(closed), 20)
     os.close(child_fd)

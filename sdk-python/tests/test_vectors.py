@@ -11,8 +11,6 @@ from urllib.parse import urlsplit
 
 import circuitbreaker
 import pytest
-from connectrpc.code import Code
-from connectrpc.errors import ConnectError
 
 import holdfast
 from fakes import MS, SessionHarness
@@ -22,7 +20,7 @@ from holdfast._gen.holdfast.v1 import errors_pb, types_pb
 from holdfast._session.state import Hold
 from holdfast._transport.breaker import FAILURE_THRESHOLD, OPEN_DURATION, Breaker, Verdict, classify
 from holdfast._transport.call import Timing
-from holdfast._transport.errors import translate_error
+from holdfast._transport.errors import ConnectError, translate_error
 from holdfast._transport.retry import retry_delay
 
 
@@ -47,8 +45,8 @@ def failure_of(outcome: str) -> BaseException | None:
         "queued": None,
         "transport_error": translate_error(ConnectionRefusedError("refused")),
         "attempt_timeout": translate_error(asyncio.TimeoutError()),
-        "unknown": translate_error(ConnectError(Code.UNKNOWN, "?")),
-        "unavailable": translate_error(ConnectError(Code.UNAVAILABLE, "?")),
+        "unknown": translate_error(ConnectError("unknown", "?")),
+        "unavailable": translate_error(ConnectError("unavailable", "?")),
         "caller_cancelled": asyncio.CancelledError(),
         "older_epoch": error(Reason.FORKED),
         "not_found": error(Reason.SESSION_NOT_FOUND),
@@ -154,11 +152,11 @@ async def test_local_deadline(case: dict[str, Any]) -> None:
 )
 def test_errors(case: dict[str, Any]) -> None:
     """HF-11.10, HF-11.7, HF-11.8."""
-    details = []
+    details = {}
     if case.get("reason"):
         message = errors_pb.Error(reason=errors_pb.ErrorReason[case["reason"]])
-        details = [message]
-    result = translate_error(ConnectError(Code[case["code"].upper()], "m", details=details))
+        details = {"holdfast.v1.Error": message.to_binary()}
+    result = translate_error(ConnectError(case["code"], "m", details))
     assert result.reason.value == case["sdk"]
     assert isinstance(result, holdfast.UnavailableError) == case["unavailable"]
     assert retryable(result) == case["retry"]

@@ -47,8 +47,8 @@ MAX_REQUEST_BYTES = 256 << 10
 def encode_request(request: Message[Any]) -> bytes:
     """Serialize a request, raising `InvalidArgumentError` if it is unencodable or too large.
 
-    Requests are validated before they are sent. Otherwise Connect would report, say, a lone
-    surrogate as a transport failure, and the whole batch would be retried forever.
+    Requests are validated before they are sent. Otherwise a lone surrogate, say, would fail the
+    whole batch.
     """
     try:
         data = request.to_binary()

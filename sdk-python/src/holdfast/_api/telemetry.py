@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 try:
     from opentelemetry import context, metrics, trace
-except ImportError:  # pragma: no cover - currently installed with the RPC library
+except ImportError:
     context = None  # type: ignore[assignment]
     metrics = None  # type: ignore[assignment]
     trace = None  # type: ignore[assignment]

@@ -14,7 +14,7 @@ import contextvars
 import threading
 import weakref
 from collections import deque
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Generic, Protocol, TypeVar
 
 from .._errors import HoldfastError, closed_error, copy_error
@@ -163,7 +163,7 @@ def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 async def with_timeout(
-    coroutine: Coroutine[Any, Any, T], timeout: float | None, *aborts: asyncio.Future[Any]
+    coroutine: Awaitable[T], timeout: float | None, *aborts: asyncio.Future[Any]
 ) -> T:
     """Await a coroutine. Raises `asyncio.TimeoutError` on timeout or when any of `aborts` is done.
 

@@ -13,7 +13,6 @@ from .._runtime.engine import with_timeout
 from .call import ATTEMPT_TIMEOUT
 from .credentials import Credentials
 from .endpoint import Endpoint, Stubs
-from .errors import unwrap_cancellation
 from .resolver import is_address
 from .transport import Transport
 
@@ -88,7 +87,7 @@ class ClusterCheck:
         try:
             await self._credentials.get(ATTEMPT_TIMEOUT)
             call = stubs.lock.get_lock(GetLockRequest(name=PROBE_NAME, stale=True))
-            cluster = (await with_timeout(unwrap_cancellation(call), ATTEMPT_TIMEOUT)).cluster
+            cluster = (await with_timeout(call, ATTEMPT_TIMEOUT)).cluster
         except Exception:
             return ""
         if cluster is None:

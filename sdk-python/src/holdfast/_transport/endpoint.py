@@ -5,10 +5,7 @@ from __future__ import annotations
 import asyncio
 import ipaddress
 import re
-from typing import Any
 from urllib.parse import urlsplit
-
-from pyqwest import Client as HTTPClient
 
 from .._errors import InvalidArgumentError
 from .breaker import Breaker
@@ -25,7 +22,6 @@ from .services import (
 DISTRUST_PERIOD = 10 * 10**9  # ns for which a failed endpoint is not followed as the leader
 MIN_REDIAL_INTERVAL = 10**9  # ns
 MAX_REDIAL_INTERVAL = 30 * 10**9  # ns
-MAX_RESPONSE_BYTES = 64 << 20
 
 
 _ENDPOINT = re.compile(
@@ -68,16 +64,10 @@ class Stubs:
         self.credentials = credentials
         self.http = ConnectionPool(base, credentials, locate)
         self.redialled_at: int | None = None  # when the pool was last reset, ns
-        options: dict[str, Any] = {
-            "http_client": HTTPClient(self.http),
-            "send_compression": None,  # messages are small
-            "accept_compression": (),
-            "read_max_bytes": MAX_RESPONSE_BYTES,
-        }
-        self.lock = LockServiceClient(base, **options)
-        self.session = SessionServiceClient(base, **options)
-        self.cluster = ClusterServiceClient(base, **options)
-        self.admin = AdminServiceClient(base, **options)
+        self.lock = LockServiceClient(self.http)
+        self.session = SessionServiceClient(self.http)
+        self.cluster = ClusterServiceClient(self.http)
+        self.admin = AdminServiceClient(self.http)
 
 
 class Endpoint:

@@ -1,29 +1,23 @@
-"""Translates failures of the Connect client into SDK errors (HF-11.10)."""
+"""Translates the failures of calls into SDK errors (HF-11.10)."""
 
 from __future__ import annotations
 
 import asyncio
 import errno
-from collections.abc import Awaitable
-from typing import TypeVar
-
-from connectrpc.code import Code
-from connectrpc.errors import ConnectError
+from collections.abc import Mapping
 
 from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1.errors_pb import Error
 from .._protoconv import error_from_proto
 
+# Any other code, including one that a proxy has made up, is UNAVAILABLE.
 _BY_CODE = {
-    Code.INVALID_ARGUMENT: Reason.INVALID_ARGUMENT,
-    Code.OUT_OF_RANGE: Reason.INVALID_ARGUMENT,
-    Code.PERMISSION_DENIED: Reason.PERMISSION_DENIED,
-    Code.UNAUTHENTICATED: Reason.UNAUTHENTICATED,
-    Code.RESOURCE_EXHAUSTED: Reason.RATE_LIMITED,
-    Code.UNAVAILABLE: Reason.UNAVAILABLE,
-    Code.DEADLINE_EXCEEDED: Reason.UNAVAILABLE,
-    Code.CANCELED: Reason.UNAVAILABLE,
-    Code.ABORTED: Reason.UNAVAILABLE,
+    **dict.fromkeys(("invalid_argument", "out_of_range"), Reason.INVALID_ARGUMENT),
+    "permission_denied": Reason.PERMISSION_DENIED,
+    "unauthenticated": Reason.UNAUTHENTICATED,
+    "resource_exhausted": Reason.RATE_LIMITED,
+    **dict.fromkeys(("unknown", "internal", "data_loss", "unimplemented"), Reason.INTERNAL),
+    **dict.fromkeys(("not_found", "already_exists", "failed_precondition"), Reason.INTERNAL),
 }
 _CONNECT_ERRORS = {
     errno.ECONNREFUSED,
@@ -34,12 +28,16 @@ _CONNECT_ERRORS = {
 }
 
 
-def translate_error(e: BaseException) -> HoldfastError:
-    """Return the SDK error for a failed call.
+class ConnectError(Exception):
+    """An error of the Connect protocol. `details` has the encoded messages by their type name."""
 
-    The server's error detail takes precedence, then the underlying exception. The Connect code
-    comes last, because the library reports every unrecognized failure as UNAVAILABLE.
-    """
+    def __init__(self, code: str, message: str, details: Mapping[str, bytes] | None = None) -> None:
+        super().__init__(message)
+        self.code, self.details = code, details or {}
+
+
+def translate_error(e: BaseException) -> HoldfastError:
+    """Return the SDK error for a failed call. The server's error detail overrides the code."""
     if isinstance(e, HoldfastError):
         return e
     if isinstance(e, asyncio.TimeoutError):
@@ -50,19 +48,14 @@ def translate_error(e: BaseException) -> HoldfastError:
         if isinstance(e, OSError):
             return _network_error("the call failed", e)
         return error(Reason.INTERNAL, "the call failed", cause=e)
-    for detail in e.details:
-        if detail.type_name == "holdfast.v1.Error":
-            message = Error.from_binary(detail.message_bytes)
-            if int(message.reason) != 0:
-                return error_from_proto(message)
-    cause = e.__cause__
-    if isinstance(cause, (OSError, asyncio.TimeoutError)):
-        return _network_error("the call failed", cause)
-    err = error(_BY_CODE.get(e.code, Reason.INTERNAL), "the call failed", cause=e)
-    if err.reason is Reason.INTERNAL and e.code in (Code.UNIMPLEMENTED, Code.NOT_FOUND):
+    message = Error.from_binary(e.details.get("holdfast.v1.Error", b""))
+    if int(message.reason) != 0:
+        return error_from_proto(message)
+    err = error(_BY_CODE.get(e.code, Reason.UNAVAILABLE), "the call failed", cause=e)
+    if e.code in ("unimplemented", "not_found"):
         err._permanent = True
         err.hint = "check that the endpoint is a compatible Holdfast server"
-    err._unreachable = e.code in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED)
+    err._unreachable = err.reason is Reason.UNAVAILABLE and e.code not in ("canceled", "aborted")
     return err
 
 
@@ -79,19 +72,6 @@ def may_be_proxy_error(e: HoldfastError) -> bool:
     if e.reason is Reason.PERMISSION_DENIED:
         return e.__cause__ is not None  # Holdfast's own policy is the same on every node.
     return e.reason in (Reason.INTERNAL, Reason.UNAUTHENTICATED)
-
-
-V = TypeVar("V")
-
-
-async def unwrap_cancellation(call: Awaitable[V]) -> V:
-    """Await a call, restoring the `CancelledError` that Connect wraps in a `ConnectError`."""
-    try:
-        return await call
-    except ConnectError as e:
-        if isinstance(e.__cause__, asyncio.CancelledError):
-            raise e.__cause__ from None
-        raise
 
 
 def _network_error(message: str, cause: BaseException | None) -> HoldfastError:

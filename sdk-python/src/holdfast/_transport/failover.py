@@ -17,7 +17,6 @@ from .._gen.holdfast.v1.cluster_pb import AwaitLeaderRequest
 from .._gen.holdfast.v1.types_pb import ClusterRef
 from .._runtime.engine import with_timeout
 from .endpoint import Endpoint
-from .errors import unwrap_cancellation
 from .overload import Throttle
 
 # All in seconds.
@@ -133,7 +132,7 @@ class Failover:
         try:
             await endpoint.credentials.get(limit)
             call = endpoint.control.cluster.await_leader(AwaitLeaderRequest(after_term=after_term))
-            ref = (await with_timeout(unwrap_cancellation(call), limit)).cluster
+            ref = (await with_timeout(call, limit)).cluster
         except Exception:
             return None
         if ref is None or not endpoint.credentials.incarnation.observe(ref):

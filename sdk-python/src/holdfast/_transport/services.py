@@ -1,66 +1,45 @@
-"""Connect stubs for the Holdfast services.
-
-They are written by hand because generated stubs work with only one minor version of `connectrpc`.
-"""
+"""The RPC methods that the SDK calls."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable
-from dataclasses import fields
 from typing import Any, TypeVar
 
-from connectrpc import method
-from connectrpc.client import ConnectClient
-from connectrpc.method import IdempotencyLevel, MethodInfo
 from protobuf import Message
 
 from .._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb
 from .._protoconv import encode_request
+from . import connect
+from .http import ConnectionPool
 
 Req = TypeVar("Req", bound=Message[Any])
 Res = TypeVar("Res", bound=Message[Any])
-_HAS_STREAM_TYPE = any(f.name == "stream_type" for f in fields(MethodInfo))  # connectrpc 0.13+
 
 
-def _method(
-    service: str, name: str, request: type[Req], response: type[Res], stream: str
-) -> MethodInfo[Req, Res]:
-    extra: dict[str, Any] = {"stream_type": method.StreamType[stream]} if _HAS_STREAM_TYPE else {}
-    return MethodInfo(
-        name=name,
-        service_name=f"holdfast.v1.{service}",
-        input=request,
-        output=response,
-        idempotency_level=IdempotencyLevel.UNKNOWN,
-        **extra,
-    )
+class ServiceClient:
+    def __init__(self, pool: ConnectionPool) -> None:
+        self.pool = pool
+
+
+def path_of(service: str, method: str) -> str:
+    return f"/holdfast.v1.{service}/{method}"
 
 
 def _unary(
     service: str, name: str, request: type[Req], response: type[Res]
-) -> Callable[[ConnectClient, Req], Awaitable[Res]]:
-    info = _method(service, name, request, response, "UNARY")
-
-    def call(client: ConnectClient, request: Req) -> Awaitable[Res]:
-        encode_request(request)  # Connect would report an encoding error as a network failure.
-        return client.execute_unary(request=request, method=info)
-
-    return call
+) -> Callable[[ServiceClient, Req], Awaitable[Res]]:
+    path = path_of(service, name)
+    return lambda client, r: connect.unary(client.pool, path, encode_request(r), response)
 
 
 def _stream(
     service: str, name: str, request: type[Req], response: type[Res]
-) -> Callable[[ConnectClient, Req], AsyncIterator[Res]]:
-    info = _method(service, name, request, response, "SERVER_STREAM")
-
-    def call(client: ConnectClient, request: Req) -> AsyncIterator[Res]:
-        encode_request(request)  # Connect would report an encoding error as a network failure.
-        return client.execute_server_stream(request=request, method=info)
-
-    return call
+) -> Callable[[ServiceClient, Req], AsyncIterator[Res]]:
+    path = path_of(service, name)
+    return lambda client, r: connect.stream(client.pool, path, encode_request(r), response)
 
 
-class LockServiceClient(ConnectClient):
+class LockServiceClient(ServiceClient):
     _service = "LockService"
     execute = _unary(_service, "Execute", lock_pb.ExecuteRequest, lock_pb.ExecuteResponse)
     acquire = _unary(_service, "Acquire", lock_pb.AcquireRequest, lock_pb.AcquireResponse)
@@ -76,7 +55,7 @@ class LockServiceClient(ConnectClient):
     )
 
 
-class SessionServiceClient(ConnectClient):
+class SessionServiceClient(ServiceClient):
     _service = "SessionService"
     open_session = _unary(
         _service, "OpenSession", session_pb.OpenSessionRequest, session_pb.OpenSessionResponse
@@ -93,7 +72,7 @@ class SessionServiceClient(ConnectClient):
     events = _stream(_service, "Events", session_pb.EventsRequest, session_pb.EventsResponse)
 
 
-class ClusterServiceClient(ConnectClient):
+class ClusterServiceClient(ServiceClient):
     _service = "ClusterService"
     get_status = _unary(
         _service, "GetStatus", cluster_pb.GetStatusRequest, cluster_pb.GetStatusResponse
@@ -103,7 +82,7 @@ class ClusterServiceClient(ConnectClient):
     )
 
 
-class AdminServiceClient(ConnectClient):
+class AdminServiceClient(ServiceClient):
     _service = "AdminService"
     revoke_grant = _unary(
         _service, "RevokeGrant", admin_pb.RevokeGrantRequest, admin_pb.RevokeGrantResponse

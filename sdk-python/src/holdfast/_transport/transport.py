@@ -25,7 +25,7 @@ from .call import ATTEMPT_TIMEOUT, MAX_ATTEMPT_TIMEOUT, PROBE, Call, CallPolicy,
 from .credentials import Credentials
 from .endpoint import Endpoint, Stubs, parse_endpoint
 from .endpoint_set import EndpointSet
-from .errors import could_not_connect, may_be_proxy_error, translate_error, unwrap_cancellation
+from .errors import could_not_connect, may_be_proxy_error, translate_error
 from .failover import Failover
 from .limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter, LimitGroup
 from .overload import RetryBudget, Throttle
@@ -298,7 +298,7 @@ class Transport:
         sent, scale = self._clock(), self._timeout.scale
         limit = min(policy.timeout * scale, policy.max_timeout)
         try:
-            pending = unwrap_cancellation(call(endpoint.stubs(policy.control)))
+            pending = call(endpoint.stubs(policy.control))
             if policy.long_running:
                 with self.prober.monitor(endpoint) as abort:
                     aborts = (*aborts, abort)
@@ -412,9 +412,7 @@ class Transport:
             messages = rpc(endpoint.data)
             while True:
                 try:
-                    message = await with_timeout(
-                        unwrap_cancellation(messages.__anext__()), timeout, stream.moved, aborted
-                    )
+                    message = await with_timeout(anext(messages), timeout, stream.moved, aborted)
                 except StopAsyncIteration:
                     return
                 timeout = self._idle_timeout
