@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from holdfast import Client, HoldfastError, Reason
+from holdfast._transport.adaptive_timeout import AdaptiveTimeout
 from holdfast.testing import Server
 from nodes import FakeNode, TransportHarness
 
@@ -31,6 +32,14 @@ def server() -> Iterator[Server]:
 def cluster() -> Iterator[Server]:
     with Server(3) as running:
         yield running
+
+
+@pytest.fixture
+def always_direct(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let a lone caller send its own batches, however slow this machine is."""
+    monkeypatch.setattr("holdfast._session.direct.MAX_DIRECT_WAIT", 600 * 10**9)
+    monkeypatch.setattr("holdfast._transport.transport.ROUTE_LIFETIME", 600 * 10**9)
+    monkeypatch.setattr(AdaptiveTimeout, "record_response", lambda *_: None)
 
 
 @pytest.fixture

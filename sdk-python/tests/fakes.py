@@ -63,12 +63,15 @@ class FakeTransport:
         self.throttle = Throttle()
         self.session = self.lock = self
 
-    async def call_once(self, policy: Any, call: Any) -> tuple[Any, Timing]:
+    async def call_once(self, policy: Any, call: Any, begun: None = None) -> tuple[Any, Timing]:
         sent = self.now()
         response = await call(self)
         return response, Timing(sent, self.rtt)
 
     call_with_retry = call_once
+
+    def direct_call(self) -> None:
+        return None
 
     def move_event_stream(self) -> None:
         pass

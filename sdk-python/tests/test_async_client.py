@@ -268,13 +268,13 @@ async def test_concurrent_tasks_share_batches(client: AsyncClient, name: str) ->
     """HF-11.6."""
     session = await client._core.session(holdfast._api.async_client._strategy)
     sizes: list[int] = []
-    send = session.batcher._send
+    request = session.batcher.request
 
-    def counting(ops, request):
+    def counting(ops):
         sizes.append(len(ops))
-        return send(ops, request)
+        return request(ops)
 
-    session.batcher._send = counting
+    session.batcher.request = counting
 
     async def loop(i: int) -> None:
         for _ in range(10):

@@ -1,14 +1,18 @@
-"""HF-11.7: the failover monitor works after a fork and under gevent, and ends with its client."""
+"""HF-11.7: when the failover monitor leaves a node, also after a fork and under gevent."""
 
 from __future__ import annotations
 
 import asyncio
+import logging
+import selectors
 import subprocess
 import sys
 
 import pytest
 
 from holdfast._gen.holdfast.v1 import cluster_pb, lock_pb, types_pb
+from holdfast._transport.credentials import Credentials
+from holdfast._transport.transport import OpenStream, Transport
 from nodes import TransportHarness, hang, proto
 
 PROGRAM = """
@@ -44,3 +48,83 @@ async def test_parent_and_child_leave_a_frozen_endpoint(
         subprocess.run, command, capture_output=True, text=True, timeout=60, check=False
     )
     assert (done.stdout.split(), done.stderr) == (["child", "parent"], "")
+
+
+class VirtualTime(selectors.SelectSelector):
+    """A selector that advances a clock instead of waiting."""
+
+    now = 0.0
+
+    def select(self, timeout: float | None = None) -> list:
+        self.now += timeout or 0
+        return []
+
+
+async def elect(
+    *,
+    call_at: float = 0.0,
+    prompt: bool = True,
+    led: bool = True,
+    slow: bool = False,
+    confirms: bool = False,
+    follow: bool = True,
+) -> dict[str, int]:
+    """Report an election at 850 ms. Return the ms at which a call and the event stream end."""
+    loop = asyncio.get_running_loop()
+    transport = Transport(
+        ["http://127.0.0.1:1", "http://127.0.0.1:2"],
+        clock=lambda: 0,
+        log=logging.getLogger("test"),
+        follow=follow,
+        credentials=Credentials(),
+    )
+    node, witness = transport.endpoints.configured
+    node.observe(1, leads=led)
+    transport._timeout.scale = 2 if slow else 1
+    times: dict[str, int] = {}
+
+    def record(event: str) -> None:
+        times.setdefault(event, round(loop.time() * 1000))
+
+    async def poll(endpoint: object, after: int, limit: float) -> types_pb.ClusterRef | None:
+        if endpoint is witness:
+            await asyncio.sleep(0.85 - loop.time() if after == 1 else limit)
+            return types_pb.ClusterRef(term=2, leader=witness.base)
+        record("polled")
+        if confirms:
+            node.observe(2, leads=False)
+        return None
+
+    transport._failover._poll = poll
+    transport._events = OpenStream(node, loop.create_future(), lambda: True)
+    transport._events.moved.add_done_callback(lambda _: record("moved"))
+    transport._failover.track(node)
+    await asyncio.sleep(call_at)
+    transport._failover.track(node, prompt=prompt).add_done_callback(lambda _: record("aborted"))
+    await asyncio.sleep(3)
+    transport.close()
+    await asyncio.sleep(1)
+    return times
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, {"aborted": 850}),
+        ({"call_at": 0.4}, {"moved": 850, "polled": 850, "aborted": 900}),
+        ({"prompt": False}, {"moved": 850, "polled": 850, "aborted": 1350}),
+        ({"prompt": False, "follow": False}, {"polled": 850, "aborted": 1350}),
+        ({"prompt": False, "confirms": True}, {"moved": 850, "polled": 850}),
+        ({"led": False}, {"polled": 850, "aborted": 1350}),
+        ({"slow": True}, {"polled": 850, "aborted": 1350}),
+    ],
+    ids=str,
+)
+def test_only_a_deposed_leader_is_left_early(options: dict, expected: dict[str, int]) -> None:
+    clock = VirtualTime()
+    loop = asyncio.SelectorEventLoop(clock)
+    loop.time = lambda: clock.now
+    try:
+        assert loop.run_until_complete(elect(**options)) == expected
+    finally:
+        loop.close()

@@ -5,15 +5,17 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import socket
 
 import pytest
 
+from holdfast import Reason
 from holdfast._gen.holdfast.v1 import lock_pb, types_pb
 from holdfast._runtime.engine import with_timeout
 from holdfast._transport import endpoint
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
-from holdfast._transport.errors import ConnectError
+from holdfast._transport.errors import ConnectError, translate_error
 from nodes import TransportHarness
 
 
@@ -27,6 +29,64 @@ async def test_html_response_to_stream_leaks_no_connection(env: TransportHarness
         await clients.lock.watch_locks(lock_pb.WatchLocksRequest()).__anext__()
     assert clients.http._all == set(clients.http._idle)
     clients.http.close()
+
+
+BODY = lock_pb.GetLockResponse(lock=lock_pb.Lock(name="a")).to_binary()
+OK = b"HTTP/1.1 200 OK\r\nContent-Type: application/proto\r\n"
+SIZED = OK + b"Content-Length: %d\r\n\r\n" % len(BODY) + BODY
+JSON = b"HTTP/1.1 403 No\r\nContent-Type: application/json\r\n\r\n"
+RESPONSES = {
+    "sized": (SIZED, None),
+    "chunked": (OK + b"Transfer-Encoding: chunked\r\n\r\n5\r\n" + BODY + b"\r\n0\r\n\r\n", None),
+    "ended by the close": (OK + b"\r\n" + BODY, None),
+    "after an interim response": (b"HTTP/1.1 103 Early Hints\r\n\r\n" + SIZED, None),
+    "followed by another": (SIZED + SIZED.replace(BODY, BODY[:-1] + b"b"), None),
+    "truncated": (SIZED[:-1], Reason.UNAVAILABLE),
+    "empty": (b"", Reason.UNAVAILABLE),
+    "not HTTP": (b"SSH-2.0\r\n", Reason.UNAVAILABLE),
+    "endless headers": (OK + b"a: b\r\n" * 30_000 + b"\r\n" + BODY, Reason.UNAVAILABLE),
+    "compressed": (OK + b"Content-Encoding: gzip\r\n\r\n" + BODY, Reason.INTERNAL),
+    "redirect": (b"HTTP/1.1 307 Moved\r\nLocation: /\r\n\r\n", Reason.INTERNAL),
+    "bad gateway": (b"HTTP/1.1 502 Bad Gateway\r\n\r\n<p>", Reason.UNAVAILABLE),
+    "a proxy's JSON": (JSON + b'{"details": "denied"}', Reason.PERMISSION_DENIED),
+    "broken JSON": (JSON + b"[", Reason.PERMISSION_DENIED),
+}
+
+
+@pytest.mark.parametrize("case", RESPONSES)
+async def test_response_of_a_server_that_then_closes(case: str) -> None:
+    """The second call must notice that the first one's connection is closed."""
+    response, reason = RESPONSES[case]
+    closed = asyncio.Event()
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(response)
+        writer.close()
+        with contextlib.suppress(ConnectionError):
+            await writer.wait_closed()
+        closed.set()
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+        stubs = endpoint.Stubs(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}", Credentials())
+        for _ in range(2):
+            closed.clear()
+            try:
+                result = (await stubs.lock.get_lock(lock_pb.GetLockRequest())).lock.name
+            except (ConnectError, OSError) as e:
+                result = translate_error(e).reason
+            assert result == (reason or "a")
+            await closed.wait()
+        stubs.http.close()
+
+
+async def test_request_larger_than_the_socket_buffer(env: TransportHarness) -> None:
+    await env.get()
+    pool = env.transport.endpoints.configured[0].data
+    (connection,) = pool.http._all
+    connection.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)
+    await pool.lock.get_lock(lock_pb.GetLockRequest(name="a" * 250_000))
+    assert (env.nodes[0].calls, env.nodes[0].connections) == (2, 1)
 
 
 async def test_connection_is_reused(env: TransportHarness) -> None:

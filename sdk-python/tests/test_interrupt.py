@@ -107,6 +107,7 @@ async def test_interrupted_check_still_signals_loss() -> None:
 
 
 @pytest.mark.e2e
+@pytest.mark.usefixtures("always_direct")
 def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     with Client(url) as client:
 
@@ -115,15 +116,17 @@ def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> N
                 handle.check()
 
         def verify(where: str) -> None:
+            if (batch := session.direct.batch) is not None:
+                session.engine.call_soon(session.direct._adopt, batch)  # Skips the long timer.
             try:
+                eventually(lambda: not (session.batcher.unfinished or session.batcher.in_flight))
                 eventually(lambda: other.get_lock(name).holders_total == 0)
             except AssertionError:
-                pytest.fail(f"held after an interrupt at {where}")
-            attempt = client._core._session_attempt
-            assert attempt is not None
-            assert not attempt.job.outcome().holds, where
+                pytest.fail(f"held or unfinished after an interrupt at {where}")
+            assert not session.holds, where
 
         hold()
+        (session,) = client._core.sessions
         at_every_line(hold, verify)
 
 

@@ -49,8 +49,11 @@ def overlap(these: Iterable[Claim], those: Sequence[Claim]) -> bool:
 
 def overlap_unshared(these: Sequence[Claim], those: Sequence[Claim]) -> bool:
     """Like `overlap`, but ignore pairs of names that are both in shared mode."""
-    for a in these:  # An acquire calls this for up to 256 handles, and loops are the fastest form.
+    # An acquire calls this for up to 256 handles. Loops and the substring test are the fastest form.
+    for a in these:
         for b in those:
+            if a.name not in b.name and b.name not in a.name:
+                continue
             if _related(a.name, b.name) and not (a.mode is b.mode is Mode.SHARED):
                 return True
     return False

@@ -152,7 +152,8 @@ async def _acquire(
             op.queued = Latch()
         with session.lock:  # A close either sees the operation, or is seen here.
             op.nested = _admit(core, owner, owner_state)
-            session.batcher.submit(op)
+            session.batcher.submit(op, direct=True)
+        await session.direct.finish(op, strategy)
         if op.queued is not None:
             await strategy.wait(op.done, op.queued, opts.latch)
             if not op.done.is_set() and core.would_block_holder(strategy, op):

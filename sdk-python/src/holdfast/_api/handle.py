@@ -82,7 +82,7 @@ def ensure_held(core: Core, state: HandleState) -> None:
 async def release(core: Core, strategy: WaitStrategy, state: HandleState) -> None:
     """Release a handle. The grant ends with the last handle that shares it."""
     try:
-        if begin_release(core, state):
+        if begin_release(core, state, awaited=True):
             async with core.in_use(strategy):
                 await end_release(core, strategy, state)
     except BaseException:
@@ -90,14 +90,19 @@ async def release(core: Core, strategy: WaitStrategy, state: HandleState) -> Non
         raise
 
 
-def begin_release(core: Core, state: HandleState) -> bool:
-    """Start a release in the background. Returns False if the handle was already released."""
+def begin_release(core: Core, state: HandleState, *, awaited: bool = False) -> bool:
+    """Start a release. Returns False if the handle was already released.
+
+    It is `awaited` if `end_release` follows, and otherwise continues in the background.
+    """
     core.check_fork()
-    with state.hold.session.lock:
+    session = session_of(state.hold)
+    direct = awaited and not session.lock_held_by_caller()
+    with session.lock:
         if state.released:
             return False
         state.released = True
-        state.dispose()
+        state.dispose(direct)
     forget(core, state)
     if state.run is not None:
         state.run.forget(state)
@@ -110,6 +115,7 @@ async def end_release(core: Core, strategy: WaitStrategy, state: HandleState) ->
     op, session = state.release, session_of(state.hold)
     if op is None or session.ended is not None or session.lock_held_by_caller():
         return
+    await session.direct.finish(op, strategy)
     if not await strategy.wait(op.done, timeout=max(MIN_RELEASE_TIMEOUT, core.config.call_timeout)):
         raise error(
             op.timeout_reason(),

@@ -133,7 +133,7 @@ def without_conflicts(
     states: Iterable[HandleState], claims: tuple[Claim, ...]
 ) -> list[HandleState]:
     """Leave out the earlier handles for which a request may have to wait."""
-    return [s for s in _active(states) if not overlap_unshared(s.hold.claims, claims)]
+    return [s for s in states if s.granted and not overlap_unshared(s.granted.claims, claims)]
 
 
 def listed_grants(
@@ -144,13 +144,17 @@ def listed_grants(
 ) -> list[Hold]:
     """Return the grants that a request lists, innermost first (HF-5.4, HF-5.5)."""
 
-    def grants(states: Iterable[HandleState]) -> list[Hold]:
-        holds = [s.hold for s in _active(states) if s.hold.session is owner_state.session]
-        return [h for h in reversed(holds) if h.owner is not owner_state]
+    session = owner_state.session
 
-    with owner_state.session.lock:
-        first = list(dict.fromkeys(hold for hold in grants(required) if hold.check() is None))
-        found = list(dict.fromkeys(first + grants(earlier)))
+    def grants(states: Iterable[HandleState]) -> list[Hold]:
+        holds = [s.granted for s in _active(states)]
+        return [
+            h for h in reversed(holds) if h and h.session is session and h.owner is not owner_state
+        ]
+
+    with session.lock:
+        first = [hold for hold in grants(required) if hold.check() is None] if required else []
+        found = list(dict.fromkeys(first + grants(earlier))) if first or earlier else []
     if len(found) <= MAX_LISTED:
         return found
     # Overlapping grants are never omitted: the request would hang instead of being rejected.

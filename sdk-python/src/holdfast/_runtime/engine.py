@@ -1,7 +1,7 @@
 """The client's background thread, and the primitives that callers use to wait for it.
 
-All RPCs and timers run on the engine's own event loop, so a busy application loop cannot delay
-renewals. The API layer is written once, as coroutines that wait only through a `WaitStrategy`.
+Renewals, retries and timers run on the engine's own event loop, so a busy application loop cannot
+delay them. The API layer is written once, as coroutines that wait only through a `WaitStrategy`.
 `AsyncWait` suspends the caller's task. `BlockingWait` blocks the thread instead, so `run_blocking`
 can run the same coroutine without an event loop.
 """
@@ -11,6 +11,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
+import os
+import select
+import socket
 import threading
 import weakref
 from collections import deque
@@ -75,6 +78,10 @@ class WaitStrategy(Protocol):
         """Wait until any latch is set. Returns False after `timeout` seconds."""
         ...
 
+    async def readable(self, sock: socket.socket, timeout: float) -> bool:
+        """Wait up to `timeout` seconds for data. Another thread may close the socket meanwhile."""
+        ...
+
     def blocks_loop_of(self, thread: int) -> bool:
         """Report whether waiting would block the event loop of the given thread."""
         ...
@@ -108,6 +115,13 @@ class BlockingWait:
             for latch in waited:
                 latch.remove(waiter.wake)
             waiter.close()
+
+    async def readable(self, sock: socket.socket, timeout: float) -> bool:
+        if (fd := sock.fileno()) < 0:
+            return False
+        poll = select.poll()
+        poll.register(fd, select.POLLIN)
+        return bool(poll.poll(timeout * 1000))
 
     def blocks_loop_of(self, thread: int) -> bool:
         try:
@@ -146,6 +160,28 @@ class AsyncWait:
             for latch in waited:
                 latch.remove(wake_threadsafe)
         return any(latch.is_set() for latch in waited)
+
+    async def readable(self, sock: socket.socket, timeout: float) -> bool:
+        loop = asyncio.get_running_loop()
+        future: asyncio.Future[bool] = loop.create_future()
+
+        def wake(ready: bool) -> None:
+            if not future.done():
+                future.set_result(ready)
+
+        try:
+            # The number of a closed descriptor is reused, which would confuse the caller's loop.
+            fd = os.dup(sock.fileno())
+        except OSError:
+            return False
+        timer = loop.call_later(timeout, wake, False)
+        try:
+            loop.add_reader(fd, wake, True)
+            return await future
+        finally:
+            timer.cancel()
+            loop.remove_reader(fd)
+            os.close(fd)
 
     def blocks_loop_of(self, thread: int) -> bool:
         return False

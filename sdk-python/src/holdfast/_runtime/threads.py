@@ -13,6 +13,7 @@ import contextlib
 import contextvars
 import importlib
 import os
+import select
 import selectors
 import sys
 import threading
@@ -144,6 +145,12 @@ def _gevent_hub() -> Any:
         return None
     hub = gevent.get_hub()
     return None if hub is current else hub  # a signal handler may run in the hub itself
+
+
+def may_poll() -> bool:
+    """Report whether the caller may wait for a socket itself: it has `poll`, and stalls no greenlet."""
+    under_gevent = "gevent" in sys.modules and (_gevent_patched() or _gevent_hub() is not None)
+    return hasattr(select, "poll") and not under_gevent
 
 
 def on_callers_hub(callback: Callable[[], None]) -> Callable[[], None]:

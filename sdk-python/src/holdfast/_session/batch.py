@@ -10,24 +10,26 @@ example:
 
 Retries keep their request ID, so the server executes `a` at most once (HF-7.1).
 
-The session lock guards all state. Batches are sent from the engine thread.
+The session lock guards all state. The engine sends the batches, except those of `direct.py`.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections import OrderedDict
-from typing import Any, Protocol
+from typing import Protocol
 
 from .._errors import HoldfastError, Reason, copy_error, error, has_reason, retryable
 from .._gen.holdfast.v1 import lock_pb
 from .._protoconv import duration_from_proto, duration_to_proto, error_from_proto
 from .._transport.call import CallPolicy, Timing
 from .._transport.command import Command
+from .._transport.direct import DirectCall
 from .._transport.retry import retry_delay
-from .control import SessionControl
-from .downgrade import DowngradeTracker, is_upgrade
+from .control import Direct, Listener, Orphans, Outcomes, SessionControl
+from .downgrade import DowngradeTracker
 from .requests import MIN_WAIT
+from .retry_rules import asks_for_more, is_mandatory, is_obsolete, strip_batch_path
 from .state import Op, OpKind
 
 MAX_IN_FLIGHT = 2  # batches per session
@@ -39,37 +41,19 @@ MAX_BATCH_BYTES = 200 << 10  # the server's limit is 256 KiB
 
 
 BYPASS_BREAKER = {OpKind.RELEASE, OpKind.RENEW, OpKind.CANCEL}
-CLEANUP_OPS = {OpKind.RELEASE, OpKind.CANCEL}
-
-
-class _Listener(Protocol):
-    """The methods of `EventListener` that the batcher uses."""
-
-    def on_response(self) -> None: ...
-    def will_deliver_outcome(self, op: Op) -> bool: ...
-
-
-class _Outcomes(Protocol):
-    """The method of `OutcomeHandler` that the batcher uses."""
-
-    def on_result(self, op: Op, result: Any) -> None: ...
-
-
-class _Orphans(Protocol):
-    """The method of `OrphanReaper` that the batcher uses."""
-
-    def start(self) -> None: ...
 
 
 class _Session(SessionControl, Protocol):
     @property
+    def direct(self) -> Direct: ...
+    @property
     def downgrades(self) -> DowngradeTracker: ...
     @property
-    def listener(self) -> _Listener: ...
+    def listener(self) -> Listener: ...
     @property
-    def outcomes(self) -> _Outcomes: ...
+    def outcomes(self) -> Outcomes: ...
     @property
-    def orphans(self) -> _Orphans: ...
+    def orphans(self) -> Orphans: ...
 
 
 class Batcher:
@@ -79,7 +63,8 @@ class Batcher:
         self._session = session
         self._retry_queue: list[Op] = []  # retries and cancels, which are sent first
         self._new_queue: list[Op] = []  # operations that have no request ID yet
-        self.in_flight = 0
+        self._attempts = 0  # batches in flight on the engine
+        self._concurrent = False  # whether the latest batch had several operations
         self._paused = False
         self._failures = 0
         self.last_id = 0
@@ -92,12 +77,21 @@ class Batcher:
         # Operations that failed with STALE_REQUEST. An event may still report their outcome.
         self.stale_ops: dict[int, Op] = {}
 
-    def submit(self, op: Op) -> None:
-        """Queue an operation for sending. Wait on `op.done` for its result."""
+    @property
+    def in_flight(self) -> int:
+        return self._attempts + (self._session.direct.batch is not None)
+
+    def submit(self, op: Op, direct: bool = False) -> None:
+        """Like `send`, but fail if the session has ended. Wait on `op.done` for the result."""
         with self._session.lock:
             if self._session.ended is not None:
                 raise copy_error(self._session.ended)
-            self.enqueue(op)
+            self.send(op, direct)
+
+    def send(self, op: Op, direct: bool = False) -> None:
+        """Have an operation sent. With `direct`, the caller must call `DirectSender.finish` next."""
+        self.enqueue(op)
+        if not op.final and not (direct and self._session.direct.start(op)):
             self.schedule_flush()
 
     def enqueue(self, op: Op) -> None:
@@ -106,6 +100,19 @@ class Batcher:
         is_new = op.id == 0 and op.kind is not OpKind.CANCEL
         (self._new_queue if is_new else self._retry_queue).append(op)
         op.in_send_queue = True
+
+    def has_queued(self) -> bool:
+        return bool(self._new_queue or self._retry_queue)
+
+    def is_alone(self, op: Op) -> bool:
+        """Report whether a queued operation can be sent now, and no other is likely to join it."""
+        busy = self._concurrent or self._paused or self._retry_queue or self._awaiting_response
+        return not busy and not self.in_flight and self._new_queue == [op]
+
+    def dequeue(self, op: Op, now: int) -> None:
+        """Remove an operation for which `is_alone` was true."""
+        op.in_send_queue, self._last_sent_at = False, now
+        del self._new_queue[:1]
 
     def schedule_flush(self) -> None:
         """Schedule the queued operations to be sent from the engine thread."""
@@ -117,6 +124,7 @@ class Batcher:
     def _flush(self) -> None:
         with self._session.lock:
             self._scheduled = False
+            self._session.direct.watch()
             while (
                 self.in_flight < MAX_IN_FLIGHT and not self._paused and self._session.ended is None
             ):
@@ -125,14 +133,19 @@ class Batcher:
                 ops = self._next_batch()
                 if not ops:
                     return
-                self.in_flight += 1
-                self._last_sent_at = self._session.clock()
-                request = lock_pb.ExecuteRequest(
-                    session_id=self._session.id,
-                    acked=self.acked(),
-                    operations=[op.message() for op in ops],
-                )
-                self._session.spawn(self._send(ops, request))
+                self._last_sent_at, self._concurrent = self._session.clock(), len(ops) > 1
+                self.start_attempt(ops, self.request(ops))
+
+    def request(self, ops: list[Op]) -> lock_pb.ExecuteRequest:
+        return lock_pb.ExecuteRequest(
+            session_id=self._session.id, acked=self.acked(), operations=[op.message() for op in ops]
+        )
+
+    def start_attempt(
+        self, ops: list[Op], request: lock_pb.ExecuteRequest, begun: DirectCall | None = None
+    ) -> asyncio.Task[None]:
+        self._attempts += 1
+        return self._session.spawn(self._attempt(ops, request, begun))
 
     def _may_send_second_batch(self) -> bool:
         """Report whether a second batch may be sent now. If not, schedule another check."""
@@ -175,7 +188,7 @@ class Batcher:
                 size += op.size if op.trace is None else op.size + op.trace.size
                 if ops and size > MAX_BATCH_BYTES:
                     break
-                if op.id == 0 and op.kind is not OpKind.CANCEL and not self._assign_id(op):
+                if op.id == 0 and op.kind is not OpKind.CANCEL and not self.assign_id(op):
                     break
                 op.in_send_queue = False
                 ops.append(op)
@@ -184,32 +197,36 @@ class Batcher:
             del queue[:taken]
         return ops
 
-    def _assign_id(self, op: Op) -> bool:
+    def assign_id(self, op: Op) -> bool:
         """Assign the next request ID. Returns False if the ID window is full."""
         if (
             self._awaiting_response
             and self.last_id + 1 >= next(iter(self._awaiting_response)) + REQUEST_ID_WINDOW
         ):
             return False
-        self.last_id += 1
-        op.id = op.request.request_id = self.last_id
-        self._awaiting_response[op.id] = self.unfinished[op.id] = op
+        n = op.request.request_id = self.last_id + 1
+        # One statement, so that an interrupt cannot split it.
+        self.last_id, op.id, self._awaiting_response[n], self.unfinished[n] = n, n, op, op
         return True
 
     def acked(self) -> int:
         """Return the highest ID up to which every request has a final result."""
         return next(iter(self.unfinished)) - 1 if self.unfinished else self.last_id
 
-    async def _send(self, ops: list[Op], request: lock_pb.ExecuteRequest) -> None:
+    async def _attempt(
+        self, ops: list[Op], request: lock_pb.ExecuteRequest, begun: DirectCall | None
+    ) -> None:
         """Make one attempt to send a batch. Operations to be retried are requeued."""
-        policy = CallPolicy(bypass_breaker=any(op.kind in BYPASS_BREAKER for op in ops))
-        execute = Command(lambda stubs: stubs.lock.execute(request))
+        policy = CallPolicy(batch=True, bypass_breaker=any(op.kind in BYPASS_BREAKER for op in ops))
+        execute = Command(
+            lambda stubs: begun.resume() if begun and begun.open else stubs.lock.execute(request)
+        )
         for op in ops:
             op.attempt = execute
         failure: HoldfastError | None = None
         response: lock_pb.ExecuteResponse | None = None
         try:
-            response, timing = await self._session.transport.call_once(policy, execute)
+            response, timing = await self._session.transport.call_once(policy, execute, begun)
             if len(response.results) != len(ops):
                 failure = error(
                     Reason.INTERNAL,
@@ -224,14 +241,14 @@ class Batcher:
             self._session.check_epoch(response.cluster)
             self._session.transport.throttle.extend(duration_from_proto(response.throttle_time))
         with self._session.lock:
-            self.in_flight -= 1
+            self._attempts -= 1
             for op in ops:
                 op.attempt = None
                 op.may_have_applied |= failure is not None and execute.uncertain
             if self._session.ended is not None:
                 return  # Ending the session has already failed every operation.
             if failure is None and response is not None:
-                self._apply_response(ops, response, timing)
+                self.apply_response(ops, response, timing)
                 self._session.listener.on_response()
             elif failure is not None:
                 self._on_batch_error(ops, failure)
@@ -239,7 +256,7 @@ class Batcher:
                 self._session.early_events.clear()
         self._flush()
 
-    def _apply_response(
+    def apply_response(
         self, ops: list[Op], response: lock_pb.ExecuteResponse, timing: Timing
     ) -> None:
         stamps = []
@@ -273,16 +290,16 @@ class Batcher:
             self._retry(ops, e)
         elif e.reason is Reason.UNAUTHENTICATED:
             # Fail new requests, and keep the rest for a corrected credential (HF-11.16).
-            self._retry_later([op for op in ops if _mandatory(op) or op.waiting], e)
+            self._retry_later([op for op in ops if is_mandatory(op) or op.waiting], e)
             for op in ops:
-                if not (_mandatory(op) or op.waiting):
+                if not (is_mandatory(op) or op.waiting):
                     self._reject(op, copy_error(e))
         elif len(ops) > 1:
             for op in ops:
                 op.send_alone = True
             self._requeue(ops)
         else:
-            self._reject(ops[0], _strip_batch_path(e))
+            self._reject(ops[0], strip_batch_path(e))
 
     def _on_op_error(self, op: Op, e: HoldfastError) -> None:
         op.may_have_applied |= e.reason is Reason.OUTCOME_UNKNOWN
@@ -291,12 +308,14 @@ class Batcher:
         elif retryable(e):
             self._retry([op], e)
         elif e.reason is Reason.PERMISSION_DENIED or (
-            e.reason is Reason.QUOTA_EXCEEDED and _acquires(op)
+            e.reason is Reason.QUOTA_EXCEEDED and asks_for_more(op)
         ):
-            self._reject(op, _strip_batch_path(e))  # These say nothing about earlier attempts.
+            self._reject(op, strip_batch_path(e))  # These say nothing about earlier attempts.
         elif e.reason is not Reason.STALE_REQUEST:
-            self.finish(op, _strip_batch_path(e))
-        elif _acquires(op) and op.rejections and not (op.uncertain or op.waiting or op.abandoned):
+            self.finish(op, strip_batch_path(e))
+        elif (
+            asks_for_more(op) and op.rejections and not (op.uncertain or op.waiting or op.abandoned)
+        ):
             # Every attempt was throttled, so a new request ID is safe.
             del self.unfinished[op.id]
             op.id = 0
@@ -312,7 +331,7 @@ class Batcher:
         acquires, others = [], []
         for op in ops:
             op.uncertain |= e.__cause__ is not None  # Only Holdfast itself guarantees no effect.
-            if _acquires(op):
+            if asks_for_more(op):
                 self.record_response(op)
                 acquires.append(op)
             else:
@@ -351,7 +370,7 @@ class Batcher:
         for op in ops:
             op.last_error = e
             op.rejections += 1
-            op.parked = _acquires(op) and not (op.uncertain or op.waiting)
+            op.parked = asks_for_more(op) and not (op.uncertain or op.waiting)
             if op.parked and op.abandoned:
                 self.finish(op, e)
         ops = [op for op in ops if self._charge_wait(op, delay, e)]
@@ -360,7 +379,7 @@ class Batcher:
             with self._session.lock:
                 for op in ops:
                     op.parked = False
-                    if self._session.ended is None and not _obsolete(op):
+                    if self._session.ended is None and not is_obsolete(op):
                         self.enqueue(op)
             self._flush()
 
@@ -391,7 +410,7 @@ class Batcher:
         A mandatory operation must outlast it, because a credential or proxy may be corrected. Any
         other fails, and is also cancelled in the background if it may have taken effect.
         """
-        if _mandatory(op):
+        if is_mandatory(op):
             self._retry_later([op], e)
         elif not (op.uncertain or op.waiting) or op.kind is OpKind.RENEW:
             self.finish(op, e)
@@ -423,10 +442,10 @@ class Batcher:
         """Record an operation's final result and wake its caller. Idempotent."""
         if op.final:
             return
-        op.final, op.error = True, op.error or e  # Keep an error that the caller has seen.
-        op.parents = ()
         self.record_response(op)
         self.unfinished.pop(op.id, None)
+        op.final, op.error = True, op.error or e  # Keep an error that the caller has seen.
+        op.parents = ()
         if has_reason(e, Reason.STALE_REQUEST) and (op.waiting or op.kind is OpKind.ACQUIRE):
             self.stale_ops[op.id] = op
             self._session.orphans.start()
@@ -458,30 +477,3 @@ class Batcher:
         op.abandoned = True
         if op.id == 0 or op.parked:  # The server has no trace of it.
             self.finish(op, error(Reason.CANCELLED, op.label))
-
-
-def _acquires(op: Op) -> bool:
-    """Report whether an operation asks for more than its owner holds."""
-    return op.kind is OpKind.ACQUIRE or (op.kind is OpKind.CONVERT and is_upgrade(op))
-
-
-def _obsolete(op: Op) -> bool:
-    """Report whether this is an acquire that a cancel will settle, or a cancel with nothing to do."""
-    return op.target.final if op.target is not None else op.abandoned and _acquires(op)
-
-
-def _mandatory(op: Op) -> bool:
-    """Report whether giving up on an operation could leak a grant or a queue entry."""
-    return op.kind in CLEANUP_OPS or op.internal
-
-
-def _strip_batch_path(e: HoldfastError | None) -> HoldfastError | None:
-    """Remove the `operations[i].kind.` prefix from an error, because callers do not see batches."""
-    if e is None or not e.field.startswith("operations["):
-        return e
-    rest = e.field.partition("].")[2].partition(".")
-    clean = rest[2] or rest[0]
-    if clean:
-        e.message = e.message.replace(e.field, clean, 1)
-        e.field = clean
-    return e

@@ -106,8 +106,7 @@ class EventListener:
         with self._session.lock:
             for op in self._session.batcher.unfinished.values():
                 if op.waiting and op.queued_at <= until:
-                    self._session.batcher.enqueue(op)
-            self._session.batcher.schedule_flush()
+                    self._session.batcher.send(op)
 
     def on_response(self) -> None:
         """Resume dialing after a batch or renewal. If a request is waiting, move the stream too.
@@ -212,8 +211,7 @@ class EventListener:
         """Renew a grant to find out whether it is still held."""
         op = renew_op(hold)
         op.internal = True
-        self._session.batcher.enqueue(op)
-        self._session.batcher.schedule_flush()
+        self._session.batcher.send(op)
 
     async def _verify_leases(self) -> None:
         """Verify leased grants one at a time.

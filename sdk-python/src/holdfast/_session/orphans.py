@@ -88,8 +88,7 @@ class OrphanReaper:
             if self._is_idle(op.owner):
                 for grant_id in grant_ids:
                     if grant_id not in session.holds and grant_id not in session.pending_releases:
-                        session.batcher.enqueue(release_op(op.owner, grant_id, op.label))
-                        session.batcher.schedule_flush()
+                        session.batcher.send(release_op(op.owner, grant_id, op.label))
         return not grant_ids and lock.holders_total <= len(lock.holders)
 
     def _is_idle(self, owner: OwnerState | None) -> bool:

@@ -80,8 +80,7 @@ class OutcomeHandler:
                 and op.queued_at <= self._session.listener.start_index
             ):
                 # The final outcome may predate the event stream, so ask again.
-                self._session.batcher.enqueue(op)
-                self._session.batcher.schedule_flush()
+                self._session.batcher.send(op)
         elif result.outcome == Outcome.GRANTED:
             if op.kind is OpKind.CONVERT:
                 self._on_converted(op, result)
@@ -101,6 +100,9 @@ class OutcomeHandler:
 
     def _on_granted(self, op: Op, result: Any) -> None:
         """Attach a grant to its handle, or release it if the acquire is abandoned or must retry."""
+        if op.hold is not None:  # An interrupted caller has attached it already.
+            self._session.batcher.finish(op, None)
+            return
         if int(result.ended) == 0:
             self._release_expired(op, result.grant.id)
         if self._inherits_deadline(op, result.grant):
@@ -118,20 +120,19 @@ class OutcomeHandler:
             if int(result.ended) == 0:
                 unused = result.grant.depth == 1  # A re-entered grant may have been used.
                 release = release_op(op.owner, result.grant.id, op.label, unused=unused)
-                self._session.batcher.enqueue(release)
-                self._session.batcher.schedule_flush()
+                self._session.batcher.send(release)
             return
-        hold = self._session.holds.get(result.grant.id)
-        if hold is not None:
-            hold.reentered = True
-            hold.update(result.grant, result.stamp)
-        else:
-            index = result.stamp.index if result.stamp else 0
-            hold = Hold(op, self._session, op.owner, result.grant, index)
-            hold.update(result.grant, result.stamp)
-            self._session.holds[hold.id] = hold
+        holds, state = self._session.holds, op.state
+        known = holds.get(result.grant.id)
+        index = result.stamp.index if result.stamp else 0
+        hold = known or Hold(op, self._session, op.owner, result.grant, index)
+        hold.reentered |= known is not None
+        hold.update(result.grant, result.stamp)
+        state.unused = known is None and result.grant.depth == 1
+        # One statement, so that an interrupt cannot split it. From here, `dispose` releases the grant.
+        holds[hold.id], op.hold, state.granted, hold.depth = hold, hold, hold, hold.depth + 1
+        if known is None:
             op.owner.holds.add(hold)
-            op.state.unused = result.grant.depth == 1
             early = self._session.early_events.get(hold.id)
             if early is not None and early.grant is not None:
                 hold.request_release(early.grant.release_requested)
@@ -139,9 +140,7 @@ class OutcomeHandler:
                 hold.mark_lost(lost_reason_from_proto(early.ended), early.detail)
             elif int(result.ended) == 0:
                 self._session.listener.verify(hold)
-        hold.add(op.state)
-        hold.depth += 1
-        op.hold = hold
+        hold.add(state)
         if int(result.ended) != 0:
             hold.mark_lost(lost_reason_from_proto(result.ended), _detail(result))
         for parent, token in op.parents:
@@ -163,8 +162,7 @@ class OutcomeHandler:
         lost = self._session.pending_releases.get(grant_id)
         while lost is not None and lost.depth > 0:
             lost.depth -= 1
-            self._session.batcher.enqueue(release_op(op.owner, grant_id, op.label))
-            self._session.batcher.schedule_flush()
+            self._session.batcher.send(release_op(op.owner, grant_id, op.label))
 
     def _on_converted(self, op: Op, result: Any) -> None:
         hold = op.hold
@@ -189,8 +187,7 @@ class OutcomeHandler:
         conversion = convert_op(op.hold, op.request.name, mode, RequestOptions(wait=0), op.ticket)
         conversion.abandoned = conversion.internal = True
         self._session.downgrades.start(conversion)
-        self._session.batcher.enqueue(conversion)
-        self._session.batcher.schedule_flush()
+        self._session.batcher.send(conversion)
         return conversion
 
     def abandon_conversion(self, op: Op) -> None:

@@ -30,6 +30,7 @@ from .._transport.call import CallPolicy, Timing
 from .._transport.endpoint import Stubs
 from .._transport.transport import Transport
 from .batch import Batcher
+from .direct import DirectSender
 from .downgrade import DowngradeTracker
 from .events import EventListener
 from .hold_index import DeadlineHeap
@@ -53,7 +54,7 @@ class Session:
     """An open session. Local times and durations are in nanoseconds unless stated otherwise.
 
     `lock` guards the session, its components, holds and operations, and any thread may take it.
-    RPCs and application code never run while it is held.
+    Nothing blocks and no application code runs while it is held.
     """
 
     def __init__(
@@ -80,6 +81,7 @@ class Session:
         )
         self._margin = int(margin * 1e9)
         self._on_loss = on_loss
+        self._unreported_losses: list[Hold] = []
 
         self.lock = native_rlock()
         self.ended: HoldfastError | None = None  # None while the session is live
@@ -110,6 +112,7 @@ class Session:
 
         self._tasks: set[asyncio.Task[Any]] = set()
         self.batcher = Batcher(self)
+        self.direct = DirectSender(self)
         self.downgrades = DowngradeTracker(self.batcher)
         self.outcomes = OutcomeHandler(self)
         self.listener = EventListener(self)
@@ -124,13 +127,14 @@ class Session:
         self.spawn(warn_about_slow_waits(self, self._log))
         self.check_deadlines()
 
-    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> None:
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Start a task that is cancelled with the session. Must be called on the engine thread."""
         task = self.engine.spawn(coroutine)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         if self.ended is not None:
             task.cancel()
+        return task
 
     def lock_held_by_caller(self) -> bool:
         """Report whether the caller is a signal handler that interrupted the holder of `lock`.
@@ -191,6 +195,7 @@ class Session:
         """Check the deadlines and schedule the next check. Must be called on the engine thread."""
         if self._timer is not None:
             self._timer.cancel()
+        self.direct.watch()
         delay = self.check_deadlines_once()
         if delay is not None:
             self._timer = self.engine.loop.call_later(delay / 1e9, self.check_deadlines)
@@ -321,9 +326,17 @@ class Session:
 
     def notify_loss(self, hold: Hold) -> None:
         """Notify telemetry and the handles of a lost hold."""
-        self.engine.call_soon(self._on_loss, hold)
+        if not self._unreported_losses:  # One wakeup serves all the holds of a session that ends.
+            self.engine.call_soon(self._report_losses)
+        self._unreported_losses.append(hold)
         for state in list(hold.handles):
             state.loss.set()
+
+    def _report_losses(self) -> None:
+        with self.lock:
+            holds, self._unreported_losses = self._unreported_losses, []
+        for hold in holds:
+            self._on_loss(hold)
 
     def handles(self) -> Iterator[HandleState]:
         """Iterate over the handles that are neither released nor lost. Requires `lock`."""
@@ -366,6 +379,7 @@ class Session:
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + SETTLE_TIMEOUT
+        self.direct.watch()  # A signal handler that closes the client may have interrupted it.
         while loop.time() < deadline:
             with self.lock:
                 ops = self.batcher.outstanding()

@@ -38,8 +38,7 @@ MAX_ID_BYTES = 32  # allowance for the IDs that are added when an operation is s
 class OpQueue(Protocol):
     """The methods of `Batcher` that holds and handles use."""
 
-    def enqueue(self, op: Op) -> None: ...
-    def schedule_flush(self) -> None: ...
+    def send(self, op: Op, direct: bool = False) -> None: ...
     def abandon(self, op: Op) -> None: ...
 
 
@@ -106,7 +105,7 @@ class OpKind(enum.Enum):
     CANCEL = "cancel"
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class Op:
     """One operation of a batch. `request` must not change once it may have been applied."""
 
@@ -236,19 +235,18 @@ class HandleState:
     @property
     def active(self) -> bool:
         """Whether the handle is granted and neither released nor known to be lost."""
-        return (
-            self.granted is not None and self in self.granted.handles and self.granted.lost is None
-        )
+        hold = self.granted
+        return hold is not None and self in hold.handles and hold.lost is None
 
     @property
     def hold(self) -> Hold:
         assert self.granted is not None
         return self.granted
 
-    def dispose(self) -> Op | None:
+    def dispose(self, direct: bool = False) -> Op | None:
         """Abandon the acquire or release the grant. Returns the release operation, if any.
 
-        This is idempotent, so callers repeat it after an interrupt.
+        This is idempotent, so callers repeat it after an interrupt. See `Batcher.send` for `direct`.
         """
         source = self.granted or (self.op.owner if self.op is not None else None)
         if source is None:
@@ -256,7 +254,7 @@ class HandleState:
         session = source.session
         with session.lock:
             if self.granted is not None:
-                return self.granted.drop(self)
+                return self.granted.drop(self, direct)
             if self.op is not None:
                 session.batcher.abandon(self.op)
             return None
@@ -270,6 +268,7 @@ class Hold:
     ) -> None:
         self.session, self.owner = session, owner
         self.id = grant.id
+        self.ref = lock_pb.GrantRef(grant_id=grant.id)  # built once, as an acquire may list 256
         self.name = op.label  # the original lock names, for error messages
         self.token = 0
         # The response omits them if the grant has already ended.
@@ -311,8 +310,7 @@ class Hold:
         self.mark_lost(reason, detail)
         while self.depth > 0 and self.session.ended is None:
             self.depth -= 1
-            self.session.batcher.enqueue(release_op(self.owner, self.id, self.name))
-            self.session.batcher.schedule_flush()
+            self.session.batcher.send(release_op(self.owner, self.id, self.name))
 
     def update(self, grant: types_pb.Grant | None, stamp: types_pb.Stamp | None) -> None:
         """Merge the grant's state from a response. Responses can arrive out of order."""
@@ -418,7 +416,8 @@ class Hold:
             parent._token_children.discard(self)
         for child in self._token_children:
             child.token_parents = [p for p in child.token_parents if p is not self]
-        self.token_parents, self._token_children = [], set()
+        self.token_parents.clear()
+        self._token_children.clear()
         self.unverified_until = 0
         self.session.holds.pop(self.id, None)
         self.session.deadline_heap.discard(self)
@@ -439,7 +438,7 @@ class Hold:
         if self.lost is not None:
             state.loss.set()
 
-    def drop(self, state: HandleState) -> Op | None:
+    def drop(self, state: HandleState, direct: bool = False) -> Op | None:
         """Detach a handle, and queue and return a release if the server expects one.
 
         No release is needed for a lost grant or for a re-entry that was counted only locally.
@@ -460,8 +459,7 @@ class Hold:
             self.released = True
             self._remove_from_session()
             self._remove_from_owner()
-        self.session.batcher.enqueue(state.release)
-        self.session.batcher.schedule_flush()
+        self.session.batcher.send(state.release, direct)
         return state.release
 
     def enqueue_conversion(self, ticket: Latch) -> None:

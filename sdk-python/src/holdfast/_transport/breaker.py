@@ -66,6 +66,10 @@ class Breaker:
                 self._on_change(before, state)
         return state
 
+    def is_clear(self) -> bool:
+        """Report whether no failure is on record, so that a success would change nothing."""
+        return not self._breaker.failure_count
+
     def allow(self) -> Attempt | None:
         """Return a permit for an attempt, or None if the breaker rejects it."""
         state = self.state()

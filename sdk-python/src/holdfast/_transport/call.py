@@ -39,6 +39,7 @@ class CallPolicy:
     namespaced: bool = True  # otherwise it goes to the configured cluster (HF-11.30)
     sticky: bool = False  # stay at the session's endpoint instead of following the leader
     awaited: bool = True  # a caller depends on it, so it is worth polling for elections
+    batch: bool = False  # its success may let callers send the next batches themselves
     starts_work: bool = False  # a refusal pauses the client (HF-11.18)
 
 

@@ -132,9 +132,10 @@ def _check(response: Response, expected: str) -> None:
 
 def _decode(data: bytearray, output: type[M]) -> M:
     try:
-        return output.from_binary(bytes(data))
+        message: M = output.from_binary(bytes(data))
     except ValueError as e:
         raise ConnectError("invalid_argument", f"malformed response: {e}") from e
+    return message
 
 
 def _json_object(data: bytearray) -> dict[str, Any]:

@@ -93,6 +93,17 @@ class Credentials:
             token = token.get(reload) if isinstance(token, WatchedFiles) else token.token
         return Credential(token, tls.get(reload) if isinstance(tls, WatchedFiles) else tls)
 
+    def peek(self) -> Credential | None:
+        """Return the credential, or None if a refresh is due. Any thread may call this."""
+        token, tls = self._token, self._tls
+        if not isinstance(token, str):
+            if token.is_due():
+                return None
+            token = token.value if isinstance(token, WatchedFiles) else token.token
+        if isinstance(tls, WatchedFiles):
+            return None if tls.is_due() else Credential(token, tls.value)
+        return Credential(token, tls)
+
     async def get(
         self, timeout: float = MAX_TOKEN_WAIT, rejected: Credential | None = None
     ) -> Credential:
@@ -108,12 +119,14 @@ class Credentials:
         send: Callable[[], Awaitable[T]],
         timeout: float = MAX_TOKEN_WAIT,
         blocking: bool = False,
+        used: Credential | None = None,
     ) -> T:
         """Call `send`, and once more if it is rejected and a refresh changes the credential.
 
-        The wait for a token is not part of `send`, so it never counts against an endpoint.
+        The wait for a token is not part of `send`, so it never counts against an endpoint. `used` is
+        the credential of a request that is already under way.
         """
-        used, retried = await self.get(timeout), False
+        used, retried = used or await self.get(timeout), False
         while True:
             started = time.monotonic()
             try:

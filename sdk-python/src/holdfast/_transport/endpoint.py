@@ -94,6 +94,7 @@ class Endpoint:
         self.next_stream_move_at = 0  # earliest time at which the event stream may move here, ns
         self.reachable = False  # configured or has responded, and has not failed since
         self.term = 0  # the highest Raft term that it is known to have reached
+        self.led = False  # whether it was the leader in that term
         self.next_probe_at = 0  # earliest time of the next probe, ns
         self.aborts: set[asyncio.Future[None]] = set()  # one per long-running attempt in flight
         self._redial_interval = MIN_REDIAL_INTERVAL
@@ -143,8 +144,9 @@ class Endpoint:
         self.responding = True
         self._redial_interval, self._silent_since_redial = MIN_REDIAL_INTERVAL, False
 
-    def observe(self, term: int) -> None:
-        self.term = max(self.term, term)
+    def observe(self, term: int, *, leads: bool) -> None:
+        if term >= self.term:
+            self.term, self.led = term, leads
 
     def trusted(self, now: int) -> bool:
         return now >= self._distrusted_until

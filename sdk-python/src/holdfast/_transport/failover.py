@@ -3,6 +3,12 @@
 While a call is outstanding at a node, its monitor long-polls another endpoint, the witness, for a
 leader in a later Raft term than the node has reported. If there is one and the node does not confirm
 that term, the node's calls are aborted. Used in the engine's loop only.
+
+A node has 500 ms to confirm. For a deposed leader they count from the start of its oldest unanswered
+call, because only a silent leader causes an election. For example:
+
+    0 ms      a batch is sent to the leader, which has frozen
+    850 ms    the witness reports a new leader, and the batch is aborted at once
 """
 
 from __future__ import annotations
@@ -12,10 +18,12 @@ import random
 import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Protocol
 
 from .._gen.holdfast.v1.cluster_pb import AwaitLeaderRequest
 from .._gen.holdfast.v1.types_pb import ClusterRef
 from .._runtime.engine import with_timeout
+from .adaptive_timeout import AdaptiveTimeout
 from .endpoint import Endpoint
 from .overload import Throttle
 
@@ -30,6 +38,14 @@ WITNESS_BACKOFF = 5.0  # after every witness has failed in turn
 class _Call:
     started: float
     awaited: Callable[[], bool] | None
+    prompt: bool  # unlike a stream or a long-running call, a healthy node answers it at once
+
+
+class _Routing(Protocol):
+    """The methods of `Transport` that the monitors use."""
+
+    def redirect(self, witness: Endpoint, leader: str) -> None: ...
+    def leave(self, deposed: Endpoint, witness: Endpoint, leader: str) -> None: ...
 
 
 class Failover:
@@ -38,10 +54,12 @@ class Failover:
     def __init__(
         self,
         endpoints: list[Endpoint],
-        redirect: Callable[[Endpoint, str], None],
+        routing: _Routing,
         throttle: Throttle,
+        timeout: AdaptiveTimeout,
     ) -> None:
-        self._endpoints, self._redirect, self._throttle = endpoints, redirect, throttle
+        self._endpoints, self._routing = endpoints, routing
+        self._throttle, self._timeout = throttle, timeout
         self._calls: weakref.WeakKeyDictionary[Endpoint, dict[asyncio.Future[None], _Call]] = (
             weakref.WeakKeyDictionary()  # The addresses of a name come and go.
         )
@@ -49,7 +67,7 @@ class Failover:
         self._closed = False
 
     def track(
-        self, endpoint: Endpoint, awaited: Callable[[], bool] | None = None
+        self, endpoint: Endpoint, awaited: Callable[[], bool] | None = None, *, prompt: bool = False
     ) -> asyncio.Future[None]:
         """Register a call until `untrack`. The future completes when the call must be aborted.
 
@@ -57,7 +75,7 @@ class Failover:
         """
         loop = asyncio.get_running_loop()
         aborted: asyncio.Future[None] = loop.create_future()
-        self._calls.setdefault(endpoint, {})[aborted] = _Call(loop.time(), awaited)
+        self._calls.setdefault(endpoint, {})[aborted] = _Call(loop.time(), awaited, prompt)
         self.wake(endpoint)
         return aborted
 
@@ -113,19 +131,29 @@ class Failover:
             return False
         # A name that both share may mean either of them.
         if ref.leader == endpoint.address_url or ref.leader == endpoint.base != witness.base:
-            endpoint.observe(ref.term)
+            endpoint.observe(ref.term, leads=True)
+        if endpoint.term < ref.term and (grace := self._grace(endpoint, witness, ref.leader)) > 0:
+            # Wait the full time: a node that rejects new calls may still complete earlier ones.
+            await asyncio.gather(self._poll(endpoint, ref.term - 1, grace), asyncio.sleep(grace))
         if endpoint.term < ref.term:
-            # Wait the full timeout: a node that rejects new calls may still complete earlier ones.
-            await asyncio.gather(
-                self._poll(endpoint, ref.term - 1, CONFIRM_TIMEOUT), asyncio.sleep(CONFIRM_TIMEOUT)
-            )
-        if endpoint.term < ref.term:
-            self._redirect(witness, ref.leader)
+            self._routing.redirect(witness, ref.leader)
             for aborted in self._calls[endpoint]:
                 aborted.cancel()
             self._calls[endpoint].clear()
         # A leader responds immediately: it may be this very node under another name.
         return ref.term > after or ref.leader != ""
+
+    def _grace(self, endpoint: Endpoint, witness: Endpoint, leader: str) -> float:
+        """Return the seconds in which a node may confirm an election, and leave a deposed leader."""
+        led, endpoint.led = endpoint.led, False  # It may come back as a healthy follower.
+        if not led or self._throttle.busy() or self._timeout.scale > 1:
+            return CONFIRM_TIMEOUT
+        now = asyncio.get_running_loop().time()
+        oldest = next((call.started for call in self._calls[endpoint].values() if call.prompt), now)
+        grace = CONFIRM_TIMEOUT - (now - oldest)
+        if grace > 0:
+            self._routing.leave(endpoint, witness, leader)
+        return grace
 
     async def _poll(self, endpoint: Endpoint, after_term: int, limit: float) -> ClusterRef | None:
         """Call AwaitLeader without affecting breakers, timeouts or the errors that callers see."""
@@ -137,5 +165,5 @@ class Failover:
             return None
         if ref is None or not endpoint.credentials.incarnation.observe(ref):
             return None
-        endpoint.observe(ref.term)
+        endpoint.observe(ref.term, leads=not ref.leader)
         return ref

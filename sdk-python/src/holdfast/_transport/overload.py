@@ -59,6 +59,9 @@ class RetryBudget:
     def __init__(self) -> None:
         self._debt = 0
 
+    def is_full(self) -> bool:
+        return self._debt == 0
+
     def record_success(self) -> None:
         self._debt = max(self._debt - 1, 0)
 

@@ -52,18 +52,21 @@ class WatchedFiles(Generic[T]):
     def __init__(self, paths: list[FilePath], parse: Callable[[list[bytes]], T]) -> None:
         self._paths, self._parse = paths, parse
         self._contents = self._read()
-        self._value = parse(self._contents)
+        self.value = parse(self._contents)
 
     def _read(self) -> list[bytes]:
         self._checked_at = time.monotonic()
         return [Path(path).read_bytes() for path in self._paths]
 
+    def is_due(self) -> bool:
+        return time.monotonic() - self._checked_at >= FILE_CHECK_INTERVAL
+
     def get(self, force: bool = False) -> T:
-        if force or time.monotonic() - self._checked_at >= FILE_CHECK_INTERVAL:
+        if force or self.is_due():
             with contextlib.suppress(OSError, ValueError):  # A rotation may be in progress.
                 if (contents := self._read()) != self._contents:
-                    self._value, self._contents = self._parse(contents), contents
-        return self._value
+                    self.value, self._contents = self._parse(contents), contents
+        return self.value
 
 
 class CallbackToken:
@@ -80,6 +83,9 @@ class CallbackToken:
     def after_fork(self) -> None:
         """Forget the parent's call and event loop. The token stays valid."""
         self._pending = self.loop = None
+
+    def is_due(self) -> bool:
+        return time.time() >= min(self._refresh_at, self._expiry)
 
     async def ensure(self, timeout: float, rejected: str) -> None:
         """Start a refresh if one is due. Wait for it only if the token is expired or `rejected`."""

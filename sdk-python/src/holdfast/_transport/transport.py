@@ -23,6 +23,7 @@ from .adaptive_timeout import AdaptiveTimeout
 from .breaker import Attempt, Verdict, classify
 from .call import ATTEMPT_TIMEOUT, MAX_ATTEMPT_TIMEOUT, PROBE, Call, CallPolicy, T, Timing
 from .credentials import Credentials
+from .direct import ROUTE_LIFETIME, DirectCall, Route
 from .endpoint import Endpoint, Stubs, parse_endpoint
 from .endpoint_set import EndpointSet
 from .errors import could_not_connect, may_be_proxy_error, translate_error
@@ -46,6 +47,7 @@ class OpenStream:
 
     endpoint: Endpoint
     moved: asyncio.Future[None]
+    awaited: Callable[[], bool]
 
 
 class Target(Protocol):
@@ -57,7 +59,7 @@ class Target(Protocol):
 
 
 class Transport:
-    """Routes calls to the cluster's endpoints. Its methods must run on the engine thread."""
+    """Routes calls to the cluster's endpoints. Only `direct_call` may run outside the engine."""
 
     def __init__(
         self,
@@ -75,19 +77,20 @@ class Transport:
         self.endpoints = EndpointSet(endpoints, credentials, log, lookup_interval, self._on_retired)
         configured = self.endpoints.configured
         self.throttle, self._budget = Throttle(), RetryBudget()
+        self._timeout = AdaptiveTimeout(max_scale=MAX_ATTEMPT_TIMEOUT / ATTEMPT_TIMEOUT)
         self.prober = Prober(configured, clock, self._probe, self._avoid, self.throttle)
-        self._failover = Failover(configured, self._redirect, self.throttle)
+        self._failover = Failover(configured, self, self.throttle, self._timeout)
         self._leader: Endpoint | None = None
         # It last served a sticky call or the event stream, and has not failed since. Following the
         # leader instead would make all clients connect to it after each election.
         self._sticky: Endpoint | None = None
         self._last_responder: Endpoint | None = None
+        self._direct_route: Route | None = None  # withdrawn by any failure
         self._events: OpenStream | None = None
         self._limiters = {limit_group: Limiter(MAX_CONCURRENT_CALLS) for limit_group in LimitGroup}
         self._start_limiter = Limiter(MAX_STARTS_PER_TICK)
         self.on_epoch: Callable[[ClusterRef], None] = lambda _: None  # set by the latest session
         credentials.incarnation.on_raised = self._enter_epoch
-        self._timeout = AdaptiveTimeout(max_scale=MAX_ATTEMPT_TIMEOUT / ATTEMPT_TIMEOUT)
         self.last_error: HoldfastError | None = None  # cleared by the next successful response
         self.uses_tls = any(base.startswith("https://") for base in endpoints)
         self._refusal: Callable[[str], str] = lambda _: ""  # why a leader must not be followed
@@ -142,6 +145,7 @@ class Transport:
         self._avoid(endpoint)
 
     def _avoid(self, endpoint: Endpoint) -> None:
+        self._direct_route = None
         if self._leader is endpoint:
             self._leader = None
         if self._sticky is endpoint:
@@ -153,11 +157,19 @@ class Transport:
         if self._events is not None and self._events.endpoint is endpoint:
             self._events.moved.cancel()
 
-    def _redirect(self, witness: Endpoint, leader: str) -> None:
+    def redirect(self, witness: Endpoint, leader: str) -> None:
         """Send the next attempts to the leader if it may be followed, and otherwise to the witness."""
-        self._leader, self._sticky = None, None
+        self._leader = self._sticky = self._direct_route = None
         self.endpoints.prefer(witness)
         self._observe_leader(leader, witness)
+
+    def leave(self, deposed: Endpoint, witness: Endpoint, leader: str) -> None:
+        """Send later calls and an awaited event stream to a new leader, and abort nothing."""
+        if self._follow:
+            self.redirect(witness, leader)
+            events = self._events
+            if events is not None and events.endpoint is deposed and events.awaited():
+                events.moved.cancel()
 
     def _resolve_leader_hint(self, leader: str, source: Endpoint) -> Endpoint | None:
         """Return the endpoint for a leader hint from `source`, or None if it must be ignored."""
@@ -220,35 +232,44 @@ class Transport:
             self._events.moved.cancel()
 
     def _validate_cluster(self, endpoint: Endpoint, ref: ClusterRef | None) -> None:
-        """Fail with FORKED for a response from another cluster or an older epoch (HF-11.7)."""
-        if ref is None or not ref.cluster_id:
-            return
-        known = self.credentials.incarnation
-        known.cluster_id = known.cluster_id or ref.cluster_id
-        known.observe(ref)
-        if ref.cluster_id != known.cluster_id:
-            raise error(
-                Reason.FORKED,
-                f"{endpoint} is in cluster {ref.cluster_id}, not {known.cluster_id}",
-                hint="check that all endpoints belong to the same cluster",
-            )
-        if ref.epoch < known.epoch:
-            raise error(
-                Reason.FORKED,
-                f"the response is from epoch {ref.epoch}, but the cluster is in epoch {known.epoch}",
-                hint="a node is still serving data from before the cluster was restored",
-            )
-        self.last_error = None
+        if ref is not None and ref.cluster_id:
+            self.credentials.incarnation.validate(ref, endpoint)
+            self.last_error = None
 
     def _enter_epoch(self, ref: ClusterRef) -> None:
+        self._direct_route = None
         for endpoint in self.endpoints:
-            endpoint.term = 0  # Terms of different epochs are not comparable.
+            endpoint.term, endpoint.led = 0, False  # Terms of different epochs are not comparable.
         self.on_epoch(ref)
 
-    async def call_once(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
-        """Make one attempt on the preferred endpoint, following redirects and new credentials."""
+    def direct_call(self) -> DirectCall | None:
+        """Return a call that the current thread can send, if a route and a connection are ready."""
+        route, now = self._direct_route, self._clock()
+        if route is None or now >= route.offered_at + ROUTE_LIFETIME or route.endpoint.retired:
+            return None
+        credential = self.credentials.peek()
+        if credential is None or self._leader not in (None, route.endpoint):
+            return None
+        connection = route.endpoint.data.http.borrow(credential.tls)
+        return None if connection is None else DirectCall(route, connection, credential, now)
+
+    def _offer_route(self, endpoint: Endpoint, ref: ClusterRef) -> None:
+        calm = self._timeout.scale == 1 and self._budget.is_full() and endpoint.breaker.is_clear()
+        offered = calm and self._pick(bypass_breaker=True, sticky=False)[0] is endpoint
+        self._direct_route = Route(endpoint, ref, self._clock()) if offered else None
+
+    async def call_once(
+        self, policy: CallPolicy, call: Call[T], begun: DirectCall | None = None
+    ) -> tuple[T, Timing]:
+        """Make one attempt on the preferred endpoint, following redirects and new credentials.
+
+        While `begun` is open, `call` must resume it instead of sending a request.
+        """
         return await self.credentials.call(
-            lambda: self._route(policy, call), policy.max_timeout, policy.long_running
+            lambda: self._route(policy, call, begun),
+            policy.max_timeout,
+            policy.long_running,
+            begun.credential if begun else None,
         )
 
     async def attempt(
@@ -257,14 +278,23 @@ class Transport:
         """Make one attempt on a specific endpoint, regardless of its breaker."""
         return await self.credentials.call(lambda: self._attempt(endpoint, policy, call))
 
-    async def _route(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
+    async def _route(
+        self, policy: CallPolicy, call: Call[T], begun: DirectCall | None
+    ) -> tuple[T, Timing]:
         redirects = refusals = 0
         while True:
-            endpoint, attempt = self._pick(policy.bypass_breaker, policy.sticky)
+            if begun is None or not begun.open:
+                begun = None
+                endpoint, attempt = self._pick(policy.bypass_breaker, policy.sticky)
+            else:
+                endpoint = begun.endpoint
+                attempt = None if policy.bypass_breaker else endpoint.breaker.allow()
             failure: BaseException | None = None
-            aborted = self._failover.track(endpoint, lambda: policy.awaited)
+            prompt = policy.timeout > 0 and not policy.long_running
+            aborted = self._failover.track(endpoint, lambda: policy.awaited, prompt=prompt)
             try:
-                return await self._attempt(endpoint, policy, call, aborted)
+                response, timing = await self._attempt(endpoint, policy, call, aborted)
+                return response, timing if begun is None else begun.timing(timing)
             except HoldfastError as e:
                 failure = e
                 if not retryable(e) and not may_be_proxy_error(e):
@@ -310,7 +340,7 @@ class Transport:
             self.prober.suspect(endpoint)
             raise
         except Exception as e:
-            failure = translate_error(e)
+            failure, self._direct_route = translate_error(e), None
             if failure._unreachable:
                 endpoint.record_failure(self._clock(), policy.control)
             elif not failure._unsent:
@@ -334,7 +364,9 @@ class Transport:
             endpoint.reachable = True
             self._observe_leader(ref.leader, endpoint, probe=not policy.sticky)
             self._last_responder = endpoint
-            endpoint.observe(ref.term)
+            endpoint.observe(ref.term, leads=not ref.leader)
+            if policy.batch:
+                self._offer_route(endpoint, ref)
         return response, timing
 
     async def call_with_retry(
@@ -400,7 +432,8 @@ class Transport:
             await self._start_limiter.stagger()
         sticky = events and awaited is not None and not awaited()
         endpoint, attempt = self._pick(False, sticky)
-        stream = OpenStream(endpoint, asyncio.get_running_loop().create_future())
+        moved = asyncio.get_running_loop().create_future()
+        stream = OpenStream(endpoint, moved, awaited or (lambda: True))
         if events:
             self._events = stream
         messages: AsyncIterator[T] | None = None
@@ -424,7 +457,7 @@ class Transport:
                     self._sticky, opening = endpoint, False
                 if message.cluster is not None:
                     self._observe_leader(message.cluster.leader, endpoint, probe=not sticky)
-                    endpoint.observe(message.cluster.term)
+                    endpoint.observe(message.cluster.term, leads=not message.cluster.leader)
                 yield message
         except Exception as e:
             if stream.moved.done():
