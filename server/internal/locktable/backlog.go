@@ -3,6 +3,7 @@ package locktable
 import (
 	"container/heap"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -17,182 +18,66 @@ import (
 // If work is left at the end of a batch, the items of the namespace that was served last move behind
 // all others. Namespaces are thus served round-robin while there is a backlog.
 
-// backlog has a queue for each namespace that has items. It merges them by the turns of their first items.
-type backlog struct {
-	byNamespace map[string]*backlogQueue
-	queues      backlogHeap
-	resumable   map[resumeKey]*backlogItem // see resumeLater
-	changed     map[string]bool            // the namespaces whose queues were used in this batch
-	lastServed  string                     // the namespace of the last item that this batch processed
-}
-
-// backlogQueue is a double-ended queue of items, sorted by seq.
-type backlogQueue struct {
-	items []*backlogItem
-	head  int
-	pos   int // in backlog.queues
-}
-
-func (q *backlogQueue) first() *backlogItem { return q.items[q.head] }
-
-func (q *backlogQueue) pushFront(item *backlogItem) {
-	if q.head == 0 {
-		q.head = 1 + len(q.items)/2
-		q.items = append(make([]*backlogItem, q.head, q.head+len(q.items)), q.items...)
-	}
-	q.head--
-	q.items[q.head] = item
-}
-
-// backlogHeap implements heap.Interface.
-type backlogHeap []*backlogQueue
-
-func (h backlogHeap) Len() int           { return len(h) }
-func (h backlogHeap) Less(i, j int) bool { return h[i].first().turn < h[j].first().turn }
-
-func (h backlogHeap) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].pos, h[j].pos = i, j
-}
-
-func (h *backlogHeap) Push(x any) {
-	q := x.(*backlogQueue)
-	q.pos, *h = len(*h), append(*h, q)
-}
-
-func (h *backlogHeap) Pop() any {
-	last := len(*h) - 1
-	(*h)[last], *h = nil, (*h)[:last]
-	return nil
-}
-
-// enqueueBacklog appends an item to the backlog.
-func (t *Table) enqueueBacklog(ns *namespace, item *backlogItem) {
-	t.globals.backSeq++
-	item.namespace, item.seq, item.turn = ns.name, t.globals.backSeq, t.globals.backSeq
-	if item.kind == itemEndSession {
-		item.session = t.sessions[item.sessionID]
-		item.session.endItem = item
-	}
-	t.attachItem(item)
-}
-
-// attachItem stores an item at the front or the back of its namespace's queue, according to its seq.
-func (t *Table) attachItem(item *backlogItem) {
-	b := &t.backlog
-	switch q := b.byNamespace[item.namespace]; {
-	case q == nil:
-		q = &backlogQueue{items: []*backlogItem{item}}
-		b.byNamespace[item.namespace] = q
-		heap.Push(&b.queues, q)
-	case item.seq < q.first().seq:
-		q.pushFront(item)
-		heap.Fix(&b.queues, q.pos)
-	default:
-		q.items = append(q.items, item)
-	}
-	b.changed[item.namespace] = true
-	t.meter.add(entitySteps)
-	t.store.add(item)
-}
-
-// popBacklog deletes the first item. Its successor in the namespace inherits its turn, so that moving a
-// namespace to the back has to change only one item.
-func (t *Table) popBacklog() {
-	b := &t.backlog
-	q := b.queues[0]
-	item := q.first()
-	if q.head+1 == len(q.items) {
-		heap.Pop(&b.queues)
-		delete(b.byNamespace, item.namespace)
-	} else {
-		q.items[q.head] = nil
-		q.head++
-		if next := q.first(); next.turn < item.turn {
-			t.store.touch(next.header())
-			next.turn = item.turn
-		}
-		heap.Fix(&b.queues, 0)
-	}
-	if q.head > len(q.items)/2 {
-		q.items, q.head = append([]*backlogItem(nil), q.items[q.head:]...), 0
-	}
-	b.changed[item.namespace] = true
-	t.meter.add(entrySteps)
-	t.store.drop(item)
-}
-
 // finishBacklog ends the backlog's work for this batch.
 func (t *Table) finishBacklog() {
-	b := &t.backlog
-	if q := b.byNamespace[b.lastServed]; q != nil && !t.isV0() {
-		t.globals.backSeq++
-		t.store.touch(q.first().header())
-		q.first().turn = t.globals.backSeq
-		heap.Fix(&b.queues, q.pos)
+	b := &t.state.Backlog
+	if q := b.ByNamespace[b.LastServed]; q != nil && !t.state.IsV0() {
+		t.state.Globals.BackSeq++
+		t.state.Store.Touch(q.First().Header())
+		q.First().Turn = t.state.Globals.BackSeq
+		heap.Fix(&b.Queues, q.Pos)
 	}
-	b.lastServed = ""
-	if len(b.changed) == 0 {
+	b.LastServed = ""
+	if len(b.Changed) == 0 {
 		return
 	}
-	for name := range b.changed {
-		if ns := t.namespaces[name]; ns != nil {
-			ns.resetWakeups()
+	for name := range b.Changed {
+		if ns := t.state.Namespaces[name]; ns != nil {
+			ns.ResetWakeups()
 		}
 	}
-	b.changed = map[string]bool{}
+	b.Changed = map[string]bool{}
 }
 
 // deferGrants records that a namespace still has to be served. A namespace has at most one
 // such item pending. If front is true, the item goes to the head of the backlog.
-func (t *Table) deferGrants(ns *namespace, front bool) {
-	t.backlog.changed[ns.name] = true
-	if ns.pendingGrants != nil && !front {
+func (t *Table) deferGrants(ns *state.Namespace, front bool) {
+	t.state.Backlog.Changed[ns.Name] = true
+	if ns.PendingGrants != nil && !front {
 		return
 	}
 	t.clearPendingGrants(ns)
-	item := &backlogItem{kind: itemPendingGrants}
-	ns.pendingGrants = item
+	item := &state.BacklogItem{Kind: state.ItemPendingGrants}
+	ns.PendingGrants = item
 	if !front {
-		t.enqueueBacklog(ns, item)
+		t.state.EnqueueBacklog(ns, item)
 		return
 	}
-	t.globals.frontSeq--
-	item.namespace, item.seq, item.turn = ns.name, t.globals.frontSeq, t.globals.frontSeq
-	t.attachItem(item)
+	t.state.Globals.FrontSeq--
+	item.Namespace, item.Seq, item.Turn = ns.Name, t.state.Globals.FrontSeq, t.state.Globals.FrontSeq
+	t.state.AttachItem(item)
 }
 
 // clearPendingGrants marks the namespace's deferred grants as done.
-func (t *Table) clearPendingGrants(ns *namespace) {
-	if item := ns.pendingGrants; item != nil {
-		t.store.touch(item.header())
-		item.done, ns.pendingGrants = true, nil
+func (t *Table) clearPendingGrants(ns *state.Namespace) {
+	if item := ns.PendingGrants; item != nil {
+		t.state.Store.Touch(item.Header())
+		item.Done, ns.PendingGrants = true, nil
 	}
 }
 
-// resumeKey identifies a scan that has run out of steps.
-type resumeKey struct {
-	kind            backlogKind
-	namespace, name string
-	mode            lockcmd.Mode
-}
-
-func (item *backlogItem) resumeKey() resumeKey {
-	return resumeKey{item.kind, item.namespace, item.name, item.mode}
-}
-
 // resumeLater continues a scan from the backlog. The item's arrival or grant is its cursor.
-func (t *Table) resumeLater(ns *namespace, item *backlogItem) {
-	t.enqueueBacklog(ns, item)
-	t.backlog.resumable[item.resumeKey()] = item
+func (t *Table) resumeLater(ns *state.Namespace, item *state.BacklogItem) {
+	t.state.EnqueueBacklog(ns, item)
+	t.state.Backlog.Resumable[item.ResumeKey()] = item
 }
 
 // restartScan moves the cursor of a pending scan back to the start, and reports whether there is one.
-func (t *Table) restartScan(key resumeKey) bool {
-	item := t.backlog.resumable[key]
+func (t *Table) restartScan(key state.ResumeKey) bool {
+	item := t.state.Backlog.Resumable[key]
 	if item != nil {
-		t.store.touch(item.header())
-		item.arrival, item.grant = lockcmd.Index{}, 0
+		t.state.Store.Touch(item.Header())
+		item.Arrival, item.Grant = lockcmd.Index{}, 0
 	}
 	return item != nil
 }
@@ -200,100 +85,97 @@ func (t *Table) restartScan(key resumeKey) bool {
 // drainBacklog processes the backlog until the batch's budget is spent. After each unit of work it
 // grants the waiters that became grantable.
 func (t *Table) drainBacklog() {
-	for t.hasBacklog() && t.hasBacklogSteps() {
-		item := t.backlog.queues[0].first()
+	for t.state.HasBacklog() && t.hasBacklogSteps() {
+		item := t.state.Backlog.Queues[0].First()
 		if t.isItemDone(item) {
-			t.backlogWork(t.popBacklog)
+			t.backlogWork(t.state.PopBacklog)
 			continue
 		}
 		if t.budget <= 0 {
 			return
 		}
-		t.backlog.lastServed, t.backlog.changed[item.namespace] = item.namespace, true
-		ns := t.ensureNamespace(item.namespace)
+		t.state.Backlog.LastServed, t.state.Backlog.Changed[item.Namespace] = item.Namespace, true
+		ns := t.state.EnsureNamespace(item.Namespace)
 		t.startSearch()
 		t.backlogWork(func() { t.processItem(ns, item) })
 		if t.grantWaiters(ns) {
 			t.deferGrants(ns, true)
 		}
-		ns.removeIfEmpty()
+		ns.RemoveIfEmpty()
 	}
 }
 
 // isItemDone reports whether an item has no work left.
-func (t *Table) isItemDone(item *backlogItem) bool {
+func (t *Table) isItemDone(item *state.BacklogItem) bool {
 	//exhaustive:enforce
-	switch item.kind {
-	case itemEndSession:
-		return item.announced && item.session.waits.Len == 0 && item.session.grants.Len == 0
-	case itemEndWait:
-		return item.request.dropped
-	case itemEndGrant:
-		return t.grant(item.grant) == nil
-	case itemEndOwner:
+	switch item.Kind {
+	case state.ItemEndSession:
+		return item.Announced && item.Session.Waits.Len == 0 && item.Session.Grants.Len == 0
+	case state.ItemEndWait:
+		return item.Request.Dropped
+	case state.ItemEndGrant:
+		return t.state.Grant(item.Grant) == nil
+	case state.ItemEndOwner:
 		return t.nextGrantOfOwner(item) == nil
-	case itemEndTombstone:
-		return item.tombstone.dropped
-	case itemDropTombstones:
+	case state.ItemEndTombstone:
+		return item.Tombstone.Dropped
+	case state.ItemDropTombstones:
 		return t.nextTombstoneToDrop(item) == nil
-	case itemPendingGrants, itemAdmit, itemNotify:
-		return item.done
+	case state.ItemPendingGrants, state.ItemAdmit, state.ItemNotify:
+		return item.Done
 	}
 	panic("locktable: unknown backlog item kind")
 }
 
 // processItem performs one unit of an item's work.
-func (t *Table) processItem(ns *namespace, item *backlogItem) {
-	if item.kind != itemPendingGrants {
+func (t *Table) processItem(ns *state.Namespace, item *state.BacklogItem) {
+	if item.Kind != state.ItemPendingGrants {
 		t.budget--
 	}
 	//exhaustive:enforce
-	switch item.kind {
-	case itemEndSession:
-		switch s := item.session; {
-		case !item.announced:
-			t.store.touch(item.header())
-			item.announced = true
+	switch item.Kind {
+	case state.ItemEndSession:
+		switch s := item.Session; {
+		case !item.Announced:
+			t.state.Store.Touch(item.Header())
+			item.Announced = true
 			t.emitSessionEnded(s)
-		case s.waits.Len > 0:
-			t.finishAborted(s.waits.First)
+		case s.Waits.Len > 0:
+			t.finishAborted(s.Waits.First)
 		default:
-			t.endGrant(t.store.grants.At(s.grants.First), s.ended, s.detail)
+			t.endGrant(t.state.Store.Grants.At(s.Grants.First), s.Ended, s.Detail)
 		}
-	case itemEndWait:
-		t.finishAborted(item.request)
-	case itemEndGrant:
-		t.endScheduledGrant(t.grant(item.grant))
-	case itemEndOwner:
+	case state.ItemEndWait:
+		t.finishAborted(item.Request)
+	case state.ItemEndGrant:
+		t.endScheduledGrant(t.state.Grant(item.Grant))
+	case state.ItemEndOwner:
 		t.endScheduledGrant(t.nextGrantOfOwner(item))
-	case itemEndTombstone:
-		t.dropTombstone(item.tombstone)
-	case itemDropTombstones:
+	case state.ItemEndTombstone:
+		t.state.DropTombstone(item.Tombstone)
+	case state.ItemDropTombstones:
 		ts := t.nextTombstoneToDrop(item)
-		t.deadlines.remove(&ts.timer)
-		t.dropTombstone(ts)
-	case itemPendingGrants:
+		t.state.Deadlines.Remove(&ts.Timer)
+		t.state.DropTombstone(ts)
+	case state.ItemPendingGrants:
 		t.clearPendingGrants(ns)
-	case itemAdmit:
-		t.store.touch(item.header())
-		item.arrival, item.done = t.examineDeferred(ns, item.arrival, true)
-	case itemNotify:
-		t.store.touch(item.header())
-		item.grant, item.done = t.resumeNotices(ns.find(item.name), item.mode, item.grant)
+	case state.ItemAdmit:
+		t.state.Store.Touch(item.Header())
+		item.Arrival, item.Done = t.examineDeferred(ns, item.Arrival, true)
+	case state.ItemNotify:
+		t.state.Store.Touch(item.Header())
+		item.Grant, item.Done = t.resumeNotices(ns.Find(item.Name), item.Mode, item.Grant)
 	}
-	if item.done {
-		delete(t.backlog.resumable, item.resumeKey())
+	if item.Done {
+		delete(t.state.Backlog.Resumable, item.ResumeKey())
 	}
 }
 
 // endScheduledGrant removes a grant for the backlog. Only the grant of a deadlock victim can still be live.
-func (t *Table) endScheduledGrant(g *grant) {
-	if !g.isEnding() {
+func (t *Table) endScheduledGrant(g *state.Grant) {
+	if !g.IsEnding() {
 		t.setEnding(g, lockcmd.VictimReleased, "")
 	}
-	reason, detail := g.endReason()
+	reason, detail := g.EndReason()
 	t.endGrant(g, reason, detail)
 }
-
-// hasBacklog reports whether deferred work remains.
-func (t *Table) hasBacklog() bool { return len(t.backlog.queues) > 0 }

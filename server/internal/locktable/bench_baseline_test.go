@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -54,7 +55,7 @@ func newBaseline(held, sessions int) *baseline {
 	m := &baseline{seed: maphash.MakeSeed(), slots: make([]baselineSlot, capacity), locks: make([]baselineLock, 1),
 		sessions: make([]baselineSession, sessions)}
 	for i := range m.sessions {
-		m.sessions[i] = baselineSession{day, make([]baselineResult, 2*batchCommands)}
+		m.sessions[i] = baselineSession{tabletest.Day, make([]baselineResult, 2*batchCommands)}
 	}
 	for i := range parents {
 		m.add(fmt.Sprintf("tenants/%d/rows", i), baselineLock{})
@@ -148,11 +149,11 @@ func BenchmarkBaseline(b *testing.B) {
 				pair()
 			}
 			b.ResetTimer()
-			used := cpuTime()
+			used := tabletest.CpuTime()
 			for n := 0; n < b.N; n += 2 * batchCommands {
 				pair()
 			}
-			b.ReportMetric(float64((cpuTime()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64((tabletest.CpuTime()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 		})
 	}
 }

@@ -1,11 +1,13 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // BenchmarkGrowth compares the cost of an uncontended command in a small and a large configuration:
@@ -17,19 +19,19 @@ import (
 //   - depth: names with 1 or 8 segments
 func BenchmarkGrowth(b *testing.B) {
 	b.Run("held", func(b *testing.B) {
-		compareSizes(b, 1000, 1_000_000, func(held int) worker { return newFixtureWithLocks(10_000, held).worker(b, freeClaims) })
+		compareSizes(b, 1000, 1_000_000, func(held int) worker { return workerOf(tabletest.NewFixtureWithLocks(10_000, held), b, freeClaims) })
 	})
 	b.Run("turnover", func(b *testing.B) {
 		compareSizes(b, 1000, 1_000_000, func(held int) worker { return newTurnover(100, held, 0).replace })
 	})
 	b.Run("renewals", func(b *testing.B) {
-		compareSizes(b, 1000, 1_000_000, func(held int) worker { return newTurnover(100, held, day/2).renew })
+		compareSizes(b, 1000, 1_000_000, func(held int) worker { return newTurnover(100, held, tabletest.Day/2).renew })
 	})
 	b.Run("waiters", func(b *testing.B) {
 		compareSizes(b, 1, 10_000, func(waiters int) worker {
-			f := newFixtureWithLocks(11_001, 1000)
-			f.queue(waiters, func(i int) string { return fmt.Sprintf("tenants/%d/queue", i%100) })
-			return f.worker(b, func(i int) []lockcmd.Claim {
+			f := tabletest.NewFixtureWithLocks(11_001, 1000)
+			queue(f, waiters, func(i int) string { return fmt.Sprintf("tenants/%d/queue", i%100) })
+			return workerOf(f, b, func(i int) []lockcmd.Claim {
 				return []lockcmd.Claim{{Name: fmt.Sprintf("tenants/%d/free-%d", i%1000, i), Mode: lockcmd.X}}
 			})
 		})
@@ -40,7 +42,7 @@ func BenchmarkGrowth(b *testing.B) {
 			for level := 1; level < depth; level++ {
 				above += fmt.Sprintf("level-%d/", level)
 			}
-			return newFixtureWithLocks(100, 1000).worker(b, func(i int) []lockcmd.Claim {
+			return workerOf(tabletest.NewFixtureWithLocks(100, 1000), b, func(i int) []lockcmd.Claim {
 				return []lockcmd.Claim{{Name: fmt.Sprintf("%sfree-%d", above, i), Mode: lockcmd.X}}
 			})
 		})
@@ -55,10 +57,10 @@ func compareSizes(b *testing.B, smallSize, largeSize int, newWorker func(size in
 	small, large := newWorker(smallSize), newWorker(largeSize)
 	all := map[string][]float64{}
 	for b.Loop() {
-		before, smallNs := allocated(), small(round)
-		between, largeNs := allocated(), large(round)
+		before, smallNs := tabletest.Allocated(), small(round)
+		between, largeNs := tabletest.Allocated(), large(round)
 		for unit, value := range map[string]float64{"less-ns": smallNs, "more-ns": largeNs, "more/less": largeNs / smallNs,
-			"less-B": float64(between-before) / round, "more-B": float64(allocated()-between) / round} {
+			"less-B": float64(between-before) / round, "more-B": float64(tabletest.Allocated()-between) / round} {
 			all[unit] = append(all[unit], value)
 		}
 	}
@@ -87,33 +89,33 @@ func BenchmarkWaitScaling(b *testing.B) {
 // batched, so it runs only a tenth of the requested number.
 func repeated(each int, step func()) worker {
 	return func(commands int) float64 {
-		used, n := cpuTime(), 0
+		used, n := tabletest.CpuTime(), 0
 		for ; n < commands/10; n += each {
 			step()
 		}
-		return float64((cpuTime() - used).Nanoseconds()) / float64(n)
+		return float64((tabletest.CpuTime() - used).Nanoseconds()) / float64(n)
 	}
 }
 
 // waitAndCancel returns a worker that queues a request and cancels it.
-func (f *fixture) waitAndCancel(b *testing.B, request func() *lockcmd.Acquire) worker {
+func waitAndCancel(f *tabletest.Fixture, b *testing.B, request func() *lockcmd.Acquire) worker {
 	return repeated(2, func() {
 		wait := request()
-		f.mustApply(b, wait, lockcmd.Queued)
-		f.mustApply(b, &lockcmd.Cancel{Caller: wait.Caller}, lockcmd.Cancelled)
+		f.MustApply(b, wait, lockcmd.Queued)
+		f.MustApply(b, &lockcmd.Cancel{Caller: wait.Caller}, lockcmd.Cancelled)
 	})
 }
 
 // priorityWait queues a high-priority request while the others wait for a different lock.
 func priorityWait(b *testing.B, others int) worker {
-	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "a"), lockcmd.Granted)
-	f.mustApply(b, f.acquireX(1, "", "b"), lockcmd.Granted)
+	f := tabletest.NewFixture(2)
+	f.MustApply(b, f.AcquireX(1, "", "a"), lockcmd.Granted)
+	f.MustApply(b, f.AcquireX(1, "", "b"), lockcmd.Granted)
 	for i := range others {
-		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "b"), lockcmd.Queued)
+		f.MustApply(b, f.AcquireX(1, fmt.Sprint(i), "b"), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *lockcmd.Acquire {
-		wait := f.acquireX(2, "", "a")
+	return waitAndCancel(f, b, func() *lockcmd.Acquire {
+		wait := f.AcquireX(2, "", "a")
 		wait.Priority = 1
 		return wait
 	})
@@ -121,18 +123,18 @@ func priorityWait(b *testing.B, others int) worker {
 
 // priorityRowWait queues a row request in the middle of the table's queue, between two priorities.
 func priorityRowWait(b *testing.B, others int) worker {
-	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "table/a"), lockcmd.Granted)
-	f.mustApply(b, f.acquireX(1, "", "table/b"), lockcmd.Granted)
+	f := tabletest.NewFixture(2)
+	f.MustApply(b, f.AcquireX(1, "", "table/a"), lockcmd.Granted)
+	f.MustApply(b, f.AcquireX(1, "", "table/b"), lockcmd.Granted)
 	for i := range others {
-		wait := f.acquireX(1, fmt.Sprint(i), "table/b")
+		wait := f.AcquireX(1, fmt.Sprint(i), "table/b")
 		if i < others/2 {
 			wait.Priority = 1
 		}
-		f.mustApply(b, wait, lockcmd.Queued)
+		f.MustApply(b, wait, lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *lockcmd.Acquire {
-		wait := f.acquireX(2, "", "table/a")
+	return waitAndCancel(f, b, func() *lockcmd.Acquire {
+		wait := f.AcquireX(2, "", "table/a")
 		wait.Priority = 1
 		return wait
 	})
@@ -140,93 +142,80 @@ func priorityRowWait(b *testing.B, others int) worker {
 
 // waitByHolder queues a request whose owner holds one of its session's 1,000 grants.
 func waitByHolder(b *testing.B, others int) worker {
-	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "a"), lockcmd.Granted)
+	f := tabletest.NewFixture(2)
+	f.MustApply(b, f.AcquireX(1, "", "a"), lockcmd.Granted)
 	for i := range 1000 {
-		f.mustApply(b, f.acquireX(2, fmt.Sprint(i), fmt.Sprint(i)), lockcmd.Granted)
+		f.MustApply(b, f.AcquireX(2, fmt.Sprint(i), fmt.Sprint(i)), lockcmd.Granted)
 	}
 	for i := range others {
-		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "a"), lockcmd.Queued)
+		f.MustApply(b, f.AcquireX(1, fmt.Sprint(i), "a"), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *lockcmd.Acquire { return f.acquireX(2, "500", "a") })
+	return waitAndCancel(f, b, func() *lockcmd.Acquire { return f.AcquireX(2, "500", "a") })
 }
 
 // waitByBlocker queues a request whose owner blocks another waiter, which forces a deadlock search.
 func waitByBlocker(b *testing.B, others int) worker {
-	f := newFixtureWithQueue(b, others)
-	return f.waitAndCancel(b, func() *lockcmd.Acquire { return f.acquireX(2, "", "rows/a") })
-}
-
-// newFixtureWithQueue returns a fixture in which session 1 holds rows/a with the given number of
-// waiters, and session 2 holds rows/b with one waiter.
-func newFixtureWithQueue(b testing.TB, waiters int) *fixture {
-	f := newFixture(3)
-	f.mustApply(b, f.acquireX(1, "", "rows/a"), lockcmd.Granted)
-	f.mustApply(b, f.acquireX(2, "", "rows/b"), lockcmd.Granted)
-	f.mustApply(b, f.acquireX(3, "", "rows/b"), lockcmd.Queued)
-	for i := range waiters {
-		f.mustApply(b, f.acquireIn([]lockcmd.Mode{lockcmd.X, lockcmd.S}[i%2], 3, fmt.Sprint(i), "rows/a"), lockcmd.Queued)
-	}
-	return f
+	f := tabletest.NewFixtureWithQueue(b, others)
+	return waitAndCancel(f, b, func() *lockcmd.Acquire { return f.AcquireX(2, "", "rows/a") })
 }
 
 // handOffToBusyOwner hands a lock to an owner that has many other waits.
 func handOffToBusyOwner(b *testing.B, others int) worker {
-	f := newFixture(2)
+	f := tabletest.NewFixture(2)
 	for i := range 100 {
-		f.mustApply(b, f.acquireX(2, "", fmt.Sprint("held-", i)), lockcmd.Granted)
+		f.MustApply(b, f.AcquireX(2, "", fmt.Sprint("held-", i)), lockcmd.Granted)
 	}
 	for i := range others {
-		f.mustApply(b, f.acquireX(1, "", fmt.Sprint(i)), lockcmd.Granted)
-		f.mustApply(b, f.acquireX(2, "", fmt.Sprint(i)), lockcmd.Queued)
+		f.MustApply(b, f.AcquireX(1, "", fmt.Sprint(i)), lockcmd.Granted)
+		f.MustApply(b, f.AcquireX(2, "", fmt.Sprint(i)), lockcmd.Queued)
 	}
 	return repeated(4, func() {
-		first := f.mustApply(b, f.acquireX(1, "", "a"), lockcmd.Granted).Grant.ID
-		f.mustApply(b, f.acquireX(2, "", "a"), lockcmd.Queued)
-		f.mustApply(b, &lockcmd.Release{Caller: f.caller(1, 1000), Grant: first}, lockcmd.Done)
-		f.mustApply(b, &lockcmd.Release{Caller: f.caller(2, 1000), Grant: first + 1}, lockcmd.Done)
+		first := f.MustApply(b, f.AcquireX(1, "", "a"), lockcmd.Granted).Grant.ID
+		f.MustApply(b, f.AcquireX(2, "", "a"), lockcmd.Queued)
+		f.MustApply(b, &lockcmd.Release{Caller: f.Caller(1, 1000), Grant: first}, lockcmd.Done)
+		f.MustApply(b, &lockcmd.Release{Caller: f.Caller(2, 1000), Grant: first + 1}, lockcmd.Done)
 	})
 }
 
 // rowWaitBehindTable queues a row request behind a table request that is surrounded by waiters for
 // another row.
 func rowWaitBehindTable(b *testing.B, others int) worker {
-	f := newFixture(2)
-	f.mustApply(b, f.acquireX(1, "", "table/other"), lockcmd.Granted)
+	f := tabletest.NewFixture(2)
+	f.MustApply(b, f.AcquireX(1, "", "table/other"), lockcmd.Granted)
 	for i := range 2 * others {
 		if i == others {
-			f.mustApply(b, f.acquireIn(lockcmd.S, 1, "reader", "table"), lockcmd.Queued)
+			f.MustApply(b, f.AcquireIn(lockcmd.S, 1, "reader", "table"), lockcmd.Queued)
 		}
-		f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "table/other"), lockcmd.Queued)
+		f.MustApply(b, f.AcquireX(1, fmt.Sprint(i), "table/other"), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *lockcmd.Acquire { return f.acquireX(2, "", "table/row") })
+	return waitAndCancel(f, b, func() *lockcmd.Acquire { return f.AcquireX(2, "", "table/row") })
 }
 
 // readerBehindWriter queues a reader behind a writer and the other readers.
 func readerBehindWriter(b *testing.B, others int) worker {
-	f := newFixture(2)
-	reader := func(s lockcmd.SessionID, owner string) *lockcmd.Acquire { return f.acquireIn(lockcmd.S, s, owner, "a") }
-	f.mustApply(b, reader(1, ""), lockcmd.Granted)
-	f.mustApply(b, f.acquireX(1, "writer", "a"), lockcmd.Queued)
+	f := tabletest.NewFixture(2)
+	reader := func(s lockcmd.SessionID, owner string) *lockcmd.Acquire { return f.AcquireIn(lockcmd.S, s, owner, "a") }
+	f.MustApply(b, reader(1, ""), lockcmd.Granted)
+	f.MustApply(b, f.AcquireX(1, "writer", "a"), lockcmd.Queued)
 	for i := range others {
-		f.mustApply(b, reader(1, fmt.Sprint(i)), lockcmd.Queued)
+		f.MustApply(b, reader(1, fmt.Sprint(i)), lockcmd.Queued)
 	}
-	return f.waitAndCancel(b, func() *lockcmd.Acquire { return reader(2, "") })
+	return waitAndCancel(f, b, func() *lockcmd.Acquire { return reader(2, "") })
 }
 
 // mixedModeHandOff passes a lock along a queue that repeats four common requests and one rare
 // request.
 func mixedModeHandOff(common, rare lockcmd.Mode) func(*testing.B, int) worker {
 	return func(b *testing.B, others int) worker {
-		f := newFixture(1)
+		f := tabletest.NewFixture(1)
 		var holders []lockcmd.GrantID
 		requests := 0
 		acquire := func() lockcmd.Command {
 			requests++
-			return f.acquireIn([]lockcmd.Mode{rare, common, common, common, common}[requests%5], 1, fmt.Sprint(requests), "a")
+			return f.AcquireIn([]lockcmd.Mode{rare, common, common, common, common}[requests%5], 1, fmt.Sprint(requests), "a")
 		}
 		apply := func(commands ...lockcmd.Command) {
-			for _, e := range f.apply(commands).Events {
+			for _, e := range f.Send(commands).Events {
 				if e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted {
 					holders = append(holders, e.Grant.ID)
 				}
@@ -238,20 +227,20 @@ func mixedModeHandOff(common, rare lockcmd.Mode) func(*testing.B, int) worker {
 		return repeated(2, func() {
 			first := holders[0]
 			holders = holders[1:]
-			apply(&lockcmd.Release{Caller: f.caller(1, 1000), Grant: first}, acquire())
+			apply(&lockcmd.Release{Caller: f.Caller(1, 1000), Grant: first}, acquire())
 		})
 	}
 }
 
 // newFixtureWithRows returns a fixture with the given number of rows held in S, and one more row
 // that session 2 holds in both S and X.
-func newFixtureWithRows(b *testing.B, read int) *fixture {
-	f := newFixture(2)
+func newFixtureWithRows(b *testing.B, read int) *tabletest.Fixture {
+	f := tabletest.NewFixture(2)
 	for i := range read {
-		f.mustApply(b, f.acquireIn(lockcmd.S, 1, fmt.Sprint(i), fmt.Sprint("table/", i)), lockcmd.Granted)
+		f.MustApply(b, f.AcquireIn(lockcmd.S, 1, fmt.Sprint(i), fmt.Sprint("table/", i)), lockcmd.Granted)
 	}
-	f.mustApply(b, f.acquireIn(lockcmd.S, 2, "", "table/row"), lockcmd.Granted)
-	f.mustApply(b, f.acquireX(2, "", "table/row"), lockcmd.Granted)
+	f.MustApply(b, f.AcquireIn(lockcmd.S, 2, "", "table/row"), lockcmd.Granted)
+	f.MustApply(b, f.AcquireX(2, "", "table/row"), lockcmd.Granted)
 	return f
 }
 
@@ -259,30 +248,30 @@ func newFixtureWithRows(b *testing.B, read int) *fixture {
 func tryTableLock(b *testing.B, others int) worker {
 	f := newFixtureWithRows(b, others)
 	return repeated(1, func() {
-		try := f.acquireIn(lockcmd.S, 2, "reader", "table")
+		try := f.AcquireIn(lockcmd.S, 2, "reader", "table")
 		try.WaitLimit = 0
-		f.mustApply(b, try, lockcmd.Held)
+		f.MustApply(b, try, lockcmd.Held)
 	})
 }
 
 // rowReentry re-enters the row writer's grant.
 func rowReentry(b *testing.B, others int) worker {
 	f := newFixtureWithRows(b, others)
-	return repeated(1, func() { f.mustApply(b, f.acquireX(2, "", "table/row"), lockcmd.Granted) })
+	return repeated(1, func() { f.MustApply(b, f.AcquireX(2, "", "table/row"), lockcmd.Granted) })
 }
 
 // BenchmarkLockView measures how long viewing a lock blocks Apply.
 func BenchmarkLockView(b *testing.B) {
-	for _, waiters := range []int{10, maxViewEntries} {
+	for _, waiters := range []int{10, view.MaxViewEntries} {
 		b.Run(fmt.Sprintf("waiters=%d", waiters), func(b *testing.B) {
-			f := newFixture(1)
-			f.mustApply(b, f.acquireX(1, "", "hot"), lockcmd.Granted)
+			f := tabletest.NewFixture(1)
+			f.MustApply(b, f.AcquireX(1, "", "hot"), lockcmd.Granted)
 			for i := range waiters {
-				f.mustApply(b, f.acquireX(1, fmt.Sprint(i), "hot"), lockcmd.Queued)
+				f.MustApply(b, f.AcquireX(1, fmt.Sprint(i), "hot"), lockcmd.Queued)
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				f.Lock(lockcmd.DefaultNamespace, "hot")
+				view.Lock(f.Table, lockcmd.DefaultNamespace, "hot")
 			}
 		})
 	}

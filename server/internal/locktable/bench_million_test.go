@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"bytes"
@@ -10,13 +10,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // turnover is a workload that acquires and releases randomly named locks. Like the SDKs, it uses a
 // new owner for each acquire.
 type turnover struct {
-	*fixture
+	*tabletest.Fixture
 	rng   *rand.Rand
 	lease lockcmd.Millis      // 0 for no lease
 	held  [][]lockcmd.GrantID // by session
@@ -24,7 +26,7 @@ type turnover struct {
 
 // newTurnover distributes the given number of locks over the sessions.
 func newTurnover(sessions, locks int, lease lockcmd.Millis) *turnover {
-	t := &turnover{newFixture(sessions), rand.New(rand.NewPCG(1, 2)), lease, make([][]lockcmd.GrantID, sessions+1)}
+	t := &turnover{tabletest.NewFixture(sessions), rand.New(rand.NewPCG(1, 2)), lease, make([][]lockcmd.GrantID, sessions+1)}
 	for at := 0; at < locks; {
 		var commands []lockcmd.Command
 		for ; at < locks && len(commands) < 1000; at++ {
@@ -36,7 +38,7 @@ func newTurnover(sessions, locks int, lease lockcmd.Millis) *turnover {
 }
 
 func (t *turnover) randomAcquire(s lockcmd.SessionID) *lockcmd.Acquire {
-	caller, name := t.caller(s, 8), fmt.Sprintf("tenants/%d/rows/%x", t.rng.IntN(100), t.rng.Uint64())
+	caller, name := t.Caller(s, 8), fmt.Sprintf("tenants/%d/rows/%x", t.rng.IntN(100), t.rng.Uint64())
 	return &lockcmd.Acquire{
 		Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}},
 		GrantOptions: lockcmd.GrantOptions{Lease: t.lease},
@@ -45,9 +47,9 @@ func (t *turnover) randomAcquire(s lockcmd.SessionID) *lockcmd.Acquire {
 
 // applyAll applies a batch that must succeed and returns its CPU time.
 func (t *turnover) applyAll(commands []lockcmd.Command) time.Duration {
-	before := cpuTime()
-	results := t.apply(commands).Results
-	used := cpuTime() - before
+	before := tabletest.CpuTime()
+	results := t.Send(commands).Results
+	used := tabletest.CpuTime() - before
 	for i, r := range results {
 		if r.Outcome == lockcmd.Granted {
 			t.held[r.Session] = append(t.held[r.Session], r.Grant.ID)
@@ -62,7 +64,7 @@ func (t *turnover) applyAll(commands []lockcmd.Command) time.Duration {
 func (t *turnover) replace(commands int) float64 {
 	return t.work(commands, func(batch []lockcmd.Command, s lockcmd.SessionID, i int) []lockcmd.Command {
 		held, last := t.held[s], len(t.held[s])-1
-		batch = append(batch, &lockcmd.Release{Caller: t.caller(s, 8), Grant: held[i]}, t.randomAcquire(s))
+		batch = append(batch, &lockcmd.Release{Caller: t.Caller(s, 8), Grant: held[i]}, t.randomAcquire(s))
 		held[i], t.held[s] = held[last], held[:last]
 		return batch
 	})
@@ -71,7 +73,7 @@ func (t *turnover) replace(commands int) float64 {
 // renew is a worker that renews leases.
 func (t *turnover) renew(commands int) float64 {
 	return t.work(commands, func(batch []lockcmd.Command, s lockcmd.SessionID, i int) []lockcmd.Command {
-		return append(batch, &lockcmd.Renew{Caller: t.caller(s, 8), Grant: t.held[s][i]})
+		return append(batch, &lockcmd.Renew{Caller: t.Caller(s, 8), Grant: t.held[s][i]})
 	})
 }
 
@@ -93,23 +95,23 @@ func (t *turnover) work(commands int, add func(batch []lockcmd.Command, s lockcm
 
 // newFragmentedFixture fills a table and then replaces locks at random, which destroys the memory
 // locality of a freshly filled table.
-func newFragmentedFixture(sessions, locks int) *fixture {
+func newFragmentedFixture(sessions, locks int) *tabletest.Fixture {
 	t := newTurnover(sessions, locks, 0)
 	t.replace(2 * locks)
-	return t.fixture
+	return t.Fixture
 }
 
 // withMillionLocks runs a benchmark on a fresh and on a fragmented table, each with 10,000 sessions
 // and a million locks.
-func withMillionLocks(b *testing.B, run func(b *testing.B, table func() *fixture)) {
+func withMillionLocks(b *testing.B, run func(b *testing.B, table func() *tabletest.Fixture)) {
 	for _, kind := range []struct {
 		name string
-		make func(sessions, locks int) *fixture
-	}{{"filled", newFixtureWithLocks}, {"fragmented", newFragmentedFixture}} {
+		make func(sessions, locks int) *tabletest.Fixture
+	}{{"filled", tabletest.NewFixtureWithLocks}, {"fragmented", newFragmentedFixture}} {
 		b.Run(kind.name, func(b *testing.B) {
-			run(b, func() *fixture {
+			run(b, func() *tabletest.Fixture {
 				f := kind.make(10_000, 1_000_000)
-				f.mustHold(b, 1_000_000)
+				tabletest.MustHold(f.Table, b, 1_000_000)
 				runtime.GC()
 				return f
 			})
@@ -120,7 +122,7 @@ func withMillionLocks(b *testing.B, run func(b *testing.B, table func() *fixture
 // BenchmarkSnapshot measures a snapshot of a million locks. The percentiles are per chunk, which is
 // how long Apply is blocked.
 func BenchmarkSnapshot(b *testing.B) {
-	withMillionLocks(b, func(b *testing.B, table func() *fixture) {
+	withMillionLocks(b, func(b *testing.B, table func() *tabletest.Fixture) {
 		f := table()
 		var parts samples
 		for b.Loop() {
@@ -145,71 +147,73 @@ func BenchmarkSnapshot(b *testing.B) {
 
 // BenchmarkRestore measures restoring a million locks.
 func BenchmarkRestore(b *testing.B) {
-	withMillionLocks(b, func(b *testing.B, table func() *fixture) {
-		data := table().snapshotBytes()
+	withMillionLocks(b, func(b *testing.B, table func() *tabletest.Fixture) {
+		data := tabletest.SnapshotBytes(table().Table)
 		runtime.GC()
 		b.ReportAllocs()
-		used := cpuTime()
+		used := tabletest.CpuTime()
 		for b.Loop() {
-			restored, err := Restore(bytes.NewReader(data))
+			restored, err := locktable.Restore(bytes.NewReader(data))
 			if err != nil {
 				b.Fatal(err)
 			}
-			restored.mustHold(b, 1_000_000)
+			tabletest.MustHold(restored, b, 1_000_000)
 		}
-		b.ReportMetric(float64((cpuTime()-used).Milliseconds())/float64(b.N), "cpu-ms/op")
+		b.ReportMetric(float64((tabletest.CpuTime()-used).Milliseconds())/float64(b.N), "cpu-ms/op")
 	})
 }
 
 // BenchmarkMassExpiry measures Apply latency while all sessions, or 100,000 leases, expire
 // simultaneously.
 func BenchmarkMassExpiry(b *testing.B) {
-	withMillionLocks(b, func(b *testing.B, table func() *fixture) { expire(b, table, 2*day) })
-	b.Run("leases", func(b *testing.B) { expire(b, func() *fixture { return newFixtureWithLeases(day/2, 100_000) }, day/2) })
+	withMillionLocks(b, func(b *testing.B, table func() *tabletest.Fixture) { expire(b, table, 2*tabletest.Day) })
+	b.Run("leases", func(b *testing.B) {
+		expire(b, func() *tabletest.Fixture { return newFixtureWithLeases(tabletest.Day/2, 100_000) }, tabletest.Day/2)
+	})
 }
 
-func expire(b *testing.B, table func() *fixture, at lockcmd.Millis) {
+func expire(b *testing.B, table func() *tabletest.Fixture, at lockcmd.Millis) {
 	var times samples
 	for range b.N {
 		b.StopTimer()
 		f := table()
 		b.StartTimer()
-		f.index = uint64(at)
+		f.LastIndex = uint64(at)
 		for more := true; more; {
 			start := time.Now()
-			more = f.apply(nil).Backlog
+			more = f.Send(nil).Backlog
 			times = append(times, time.Since(start))
 		}
-		f.mustHold(b, 0)
+		tabletest.MustHold(f.Table, b, 0)
 	}
 	times.report(b)
 }
 
 // newFixtureWithLeases returns a fixture whose leases all expire at end.
-func newFixtureWithLeases(end lockcmd.Millis, leases int) *fixture {
-	f := newFixture(1000)
+func newFixtureWithLeases(end lockcmd.Millis, leases int) *tabletest.Fixture {
+	f := tabletest.NewFixture(1000)
 	for names := range slices.Chunk(rand.New(rand.NewPCG(1, 2)).Perm(leases), 1000) {
 		var commands []lockcmd.Command
 		for i, name := range names {
 			commands = append(commands, &lockcmd.Acquire{
 				Caller: lockcmd.Caller{Session: lockcmd.SessionID(i + 1)}, Owner: strconv.Itoa(name), Claims: freeClaims(name),
-				GrantOptions: lockcmd.GrantOptions{Lease: end - lockcmd.Millis(f.index+1)},
+				GrantOptions: lockcmd.GrantOptions{Lease: end - lockcmd.Millis(f.LastIndex+1)},
 			})
 		}
-		f.apply(commands)
+		f.Send(commands)
 	}
 	return f
 }
 
 // BenchmarkCollection measures one garbage collection with a million locks.
 func BenchmarkCollection(b *testing.B) {
-	withMillionLocks(b, func(b *testing.B, table func() *fixture) {
+	withMillionLocks(b, func(b *testing.B, table func() *tabletest.Fixture) {
 		f := table()
-		used := cpuTime()
+		used := tabletest.CpuTime()
 		for b.Loop() {
 			runtime.GC()
 		}
-		b.ReportMetric(float64((cpuTime()-used).Milliseconds())/float64(b.N), "cpu-ms/op")
+		b.ReportMetric(float64((tabletest.CpuTime()-used).Milliseconds())/float64(b.N), "cpu-ms/op")
 		runtime.KeepAlive(f)
 	})
 }

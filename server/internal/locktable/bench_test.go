@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -18,8 +19,8 @@ const (
 )
 
 // benchPairs alternates batches of uncontended acquires and releases. One operation is one command.
-func (f *fixture) benchPairs(b *testing.B, name func(i int) []lockcmd.Claim) {
-	work := f.worker(b, name)
+func benchPairs(f *tabletest.Fixture, b *testing.B, name func(i int) []lockcmd.Claim) {
+	work := workerOf(f, b, name)
 	b.ReportAllocs()
 	b.ResetTimer()
 	b.ReportMetric(work(b.N), "cpu-ns/op")
@@ -28,7 +29,7 @@ func (f *fixture) benchPairs(b *testing.B, name func(i int) []lockcmd.Claim) {
 // worker applies about the given number of commands and returns the CPU nanoseconds per command.
 type worker func(commands int) float64
 
-func (f *fixture) worker(b *testing.B, name func(i int) []lockcmd.Claim) worker {
+func workerOf(f *tabletest.Fixture, b *testing.B, name func(i int) []lockcmd.Claim) worker {
 	var sets [batchSets][batchCommands][]lockcmd.Claim
 	runtime.GC()
 	for i := range batchSets * batchCommands {
@@ -38,49 +39,49 @@ func (f *fixture) worker(b *testing.B, name func(i int) []lockcmd.Claim) worker 
 	commands := make([]lockcmd.Command, batchCommands)
 	round := 0
 	pair := func() {
-		session := lockcmd.SessionID(round%f.activeSessions + 1)
+		session := lockcmd.SessionID(round%f.ActiveSessions + 1)
 		for i := range commands {
-			acquires[i] = lockcmd.Acquire{Caller: f.caller(session, batchCommands), Claims: sets[round%batchSets][i]}
+			acquires[i] = lockcmd.Acquire{Caller: f.Caller(session, batchCommands), Claims: sets[round%batchSets][i]}
 			commands[i] = &acquires[i]
 		}
-		results := f.apply(commands).Results
+		results := f.Send(commands).Results
 		for i := range commands {
 			if results[i].Outcome != lockcmd.Granted || results[i].Grant.Depth != 1 {
 				b.Fatalf("acquire returned %v", results[i])
 			}
-			releases[i] = lockcmd.Release{Caller: f.caller(session, batchCommands), Grant: results[i].Grant.ID}
+			releases[i] = lockcmd.Release{Caller: f.Caller(session, batchCommands), Grant: results[i].Grant.ID}
 			commands[i] = &releases[i]
 		}
-		for _, r := range f.apply(commands).Results {
+		for _, r := range f.Send(commands).Results {
 			if r.Outcome != lockcmd.Done {
 				b.Fatalf("release returned %v", r)
 			}
 		}
 		round++
 	}
-	for range f.activeSessions { // warm up the deduplication caches
+	for range f.ActiveSessions { // warm up the deduplication caches
 		pair()
 	}
 	return func(commands int) float64 {
-		used, n := cpuTime(), 0
+		used, n := tabletest.CpuTime(), 0
 		for ; n < commands; n += 2 * batchCommands {
 			pair()
 		}
-		return float64((cpuTime() - used).Nanoseconds()) / float64(n)
+		return float64((tabletest.CpuTime() - used).Nanoseconds()) / float64(n)
 	}
 }
 
 // BenchmarkApplyUncontended measures uncontended acquires and releases at several table sizes.
 func BenchmarkApplyUncontended(b *testing.B) {
 	for _, held := range []int{1000, 100_000, 1_000_000} {
-		filled := sync.OnceValue(func() *fixture { return newFixtureWithLocks(10_000, held) })
-		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) { filled().benchPairs(b, freeClaims) })
+		filled := sync.OnceValue(func() *tabletest.Fixture { return tabletest.NewFixtureWithLocks(10_000, held) })
+		b.Run(fmt.Sprintf("held=%d", held), func(b *testing.B) { benchPairs(filled(), b, freeClaims) })
 	}
 }
 
 func freeClaims(i int) []lockcmd.Claim { return []lockcmd.Claim{{Name: freeName(i), Mode: lockcmd.X}} }
 
-// freeName returns an unused name among those of newFixtureWithLocks.
+// freeName returns an unused name among those of tabletest.NewFixtureWithLocks.
 func freeName(i int) string { return fmt.Sprintf("tenants/%d/rows/free-%d", i*7919%1000, i) }
 
 // BenchmarkApplyCluster imitates uncontended SDK traffic: 50 sessions with 128 workers each, mixed
@@ -99,16 +100,16 @@ func benchInterleaved(b *testing.B, tables int, table func() (batch func(*testin
 	runtime.GC()
 	b.ReportAllocs()
 	b.ResetTimer()
-	used := cpuTime()
+	used := tabletest.CpuTime()
 	for n := 0; n < b.N; n += batchCommands {
 		all[n/batchCommands%tables](b)
 	}
-	b.ReportMetric(float64((cpuTime()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64((tabletest.CpuTime()-used).Nanoseconds())/float64(b.N), "cpu-ns/op")
 }
 
 // clientLoad is a set of workers that each acquire and release their own lock.
 type clientLoad struct {
-	*fixture
+	*tabletest.Fixture
 	names []string
 	held  []lockcmd.GrantID // by worker
 	next  int               // position in the rotation of workers
@@ -116,7 +117,7 @@ type clientLoad struct {
 }
 
 func newClientLoad(b *testing.B, sessions, each int) *clientLoad {
-	c := &clientLoad{fixture: newFixture(sessions), held: make([]lockcmd.GrantID, sessions*each), step: 2}
+	c := &clientLoad{Fixture: tabletest.NewFixture(sessions), held: make([]lockcmd.GrantID, sessions*each), step: 2}
 	for i := range c.held {
 		c.names = append(c.names, fmt.Sprintf("bench-2q7ahs4k/%d-%d", i%sessions, i/sessions))
 	}
@@ -130,7 +131,7 @@ func newClientLoad(b *testing.B, sessions, each int) *clientLoad {
 // batch applies one command for each of the next workers, in runs of four per session.
 func (c *clientLoad) batch(b *testing.B) {
 	const run = 4
-	sessions := len(c.requests) - 1
+	sessions := len(c.Requests) - 1
 	acquires, releases := make([]lockcmd.Acquire, batchCommands), make([]lockcmd.Release, batchCommands)
 	claims, commands := make([]lockcmd.Claim, batchCommands), make([]lockcmd.Command, batchCommands)
 	var workers [batchCommands]int
@@ -138,7 +139,7 @@ func (c *clientLoad) batch(b *testing.B) {
 		client := c.next / run % sessions
 		worker := (c.next/(run*sessions)*run+c.next%run)*sessions + client
 		c.next = (c.next + c.step) % len(c.held)
-		caller := c.caller(lockcmd.SessionID(client+1), 127)
+		caller := c.Caller(lockcmd.SessionID(client+1), 127)
 		workers[i] = worker
 		if id := c.held[worker]; id != 0 {
 			releases[i] = lockcmd.Release{Caller: caller, Grant: id}
@@ -147,10 +148,10 @@ func (c *clientLoad) batch(b *testing.B) {
 		}
 		claims[i] = lockcmd.Claim{Name: c.names[worker], Mode: lockcmd.X}
 		owner := strconv.FormatUint(caller.Request, 36)
-		acquires[i] = lockcmd.Acquire{Caller: caller, Owner: owner, Claims: claims[i : i+1], WaitLimit: day}
+		acquires[i] = lockcmd.Acquire{Caller: caller, Owner: owner, Claims: claims[i : i+1], WaitLimit: tabletest.Day}
 		commands[i] = &acquires[i]
 	}
-	for i, r := range c.apply(commands).Results {
+	for i, r := range c.Send(commands).Results {
 		want := lockcmd.Granted
 		if c.held[workers[i]] != 0 {
 			want = lockcmd.Done
@@ -166,21 +167,21 @@ func (c *clientLoad) batch(b *testing.B) {
 }
 
 // queue makes the last session hold the given names and queues one other session on each.
-func (f *fixture) queue(waiters int, name func(i int) string) {
+func queue(f *tabletest.Fixture, waiters int, name func(i int) string) {
 	var commands []lockcmd.Command
 	for i := range waiters {
 		commands = append(commands, &lockcmd.Acquire{
-			Caller: f.caller(lockcmd.SessionID(len(f.requests)-1), 0), Claims: []lockcmd.Claim{{Name: name(i), Mode: lockcmd.X}},
+			Caller: f.Caller(lockcmd.SessionID(len(f.Requests)-1), 0), Claims: []lockcmd.Claim{{Name: name(i), Mode: lockcmd.X}},
 		})
 	}
 	for i := range waiters {
 		commands = append(commands, &lockcmd.Acquire{
-			Caller: f.caller(lockcmd.SessionID(len(f.requests)-2-i), 0), Claims: []lockcmd.Claim{{Name: name(i), Mode: lockcmd.X}}, WaitLimit: day,
+			Caller: f.Caller(lockcmd.SessionID(len(f.Requests)-2-i), 0), Claims: []lockcmd.Claim{{Name: name(i), Mode: lockcmd.X}}, WaitLimit: tabletest.Day,
 		})
 	}
 	for len(commands) > 0 {
 		n := min(len(commands), 1000)
-		f.apply(commands[:n])
+		f.Send(commands[:n])
 		commands = commands[n:]
 	}
 }
@@ -209,8 +210,8 @@ func BenchmarkMemory(b *testing.B) {
 		b.Run(shape.name, func(b *testing.B) {
 			for range b.N {
 				runtime.GC()
-				before := heapBytes()
-				f := newFixture(10_000)
+				before := tabletest.HeapBytes()
+				f := tabletest.NewFixture(10_000)
 				var commands []lockcmd.Command
 				for at := 0; at < held; {
 					commands = commands[:0]
@@ -220,20 +221,20 @@ func BenchmarkMemory(b *testing.B) {
 							Claims: []lockcmd.Claim{{Name: fmt.Sprintf("tenants/%d/rows/%d", at%1000, at), Mode: lockcmd.X}},
 						}
 						if shape.dedup {
-							a.Caller = f.caller(a.Session, 1000)
+							a.Caller = f.Caller(a.Session, 1000)
 						}
 						if shape.owners {
 							a.Owner = fmt.Sprint(at)
 						}
 						commands = append(commands, a)
 					}
-					f.apply(commands)
+					f.Send(commands)
 				}
 				commands = nil
 				start := time.Now()
 				runtime.GC()
 				b.ReportMetric(float64(time.Since(start).Microseconds())/1000, "gc-ms")
-				used := float64(heapBytes() - before)
+				used := float64(tabletest.HeapBytes() - before)
 				b.ReportMetric(used/held, "B/lock")
 				b.ReportMetric(used/(4*held), "B/claim")
 				runtime.KeepAlive(f)
@@ -250,25 +251,25 @@ func BenchmarkApplyQueues(b *testing.B) {
 
 // queueLoad is a set of workers that repeatedly release a lock and queue for it again.
 type queueLoad struct {
-	*fixture
+	*tabletest.Fixture
 	holders []lockcmd.Event // grant events of the current holders, oldest first
 }
 
 func newQueueLoad(sessions, locks, each int) *queueLoad {
-	q := &queueLoad{fixture: newFixture(sessions)}
+	q := &queueLoad{Fixture: tabletest.NewFixture(sessions)}
 	for round := range each {
 		var commands []lockcmd.Command
 		for i := range locks {
 			commands = append(commands, q.newAcquire(lockcmd.SessionID((i+round*7)%sessions+1), fmt.Sprintf("bench-2q7ahs4k/hot-%d", i)))
 		}
-		q.collectGrants(q.apply(commands))
+		q.collectGrants(q.Send(commands))
 	}
 	return q
 }
 
 func (q *queueLoad) newAcquire(s lockcmd.SessionID, name string) *lockcmd.Acquire {
-	caller := q.caller(s, 400)
-	return &lockcmd.Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: day}
+	caller := q.Caller(s, 400)
+	return &lockcmd.Acquire{Caller: caller, Owner: strconv.FormatUint(caller.Request, 36), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: tabletest.Day}
 }
 
 func (q *queueLoad) collectGrants(effects lockcmd.Effects) {
@@ -285,10 +286,10 @@ func (q *queueLoad) handOff(b *testing.B) {
 	slices.SortFunc(releasing, func(a, b lockcmd.Event) int { return int(a.Session) - int(b.Session) })
 	commands := make([]lockcmd.Command, 0, 2*batchCommands)
 	for _, e := range releasing {
-		commands = append(commands, &lockcmd.Release{Caller: q.caller(e.Session, 400), Grant: e.Grant.ID}, q.newAcquire(e.Session, e.Claims[0].Name))
+		commands = append(commands, &lockcmd.Release{Caller: q.Caller(e.Session, 400), Grant: e.Grant.ID}, q.newAcquire(e.Session, e.Claims[0].Name))
 	}
 	q.holders = q.holders[batchCommands:]
-	q.collectGrants(q.apply(commands))
+	q.collectGrants(q.Send(commands))
 	if len(q.holders) != held {
 		b.Fatalf("%d of %d locks are held", len(q.holders), held)
 	}

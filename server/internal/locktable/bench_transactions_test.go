@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -52,11 +54,11 @@ type transactionShape struct {
 
 // transactions is the running workload. Each transaction's index is its owner key.
 type transactions struct {
-	*fixture
+	*tabletest.Fixture
 	transactionShape
 	rng       *rand.Rand
 	all       []transaction
-	running   fifo[int] // transactions that are not blocked
+	running   state.Fifo[int] // transactions that are not blocked
 	deadlocks int
 }
 
@@ -68,10 +70,10 @@ type transaction struct {
 const transactionSessions = 100
 
 func newTransactions(shape transactionShape) *transactions {
-	ts := &transactions{fixture: newFixture(transactionSessions), transactionShape: shape,
+	ts := &transactions{Fixture: tabletest.NewFixture(transactionSessions), transactionShape: shape,
 		rng: rand.New(rand.NewPCG(1, 2)), all: make([]transaction, shape.owners)}
 	for i := range ts.all {
-		ts.running.push(i)
+		ts.running.Push(i)
 	}
 	return ts
 }
@@ -95,15 +97,15 @@ func (ts *transactions) plan() (claims []lockcmd.Claim) {
 func (ts *transactions) next(number int) lockcmd.Command {
 	t, session := &ts.all[number], lockcmd.SessionID(number%transactionSessions+1)
 	if len(t.wanted) == 0 && len(t.held) > 0 {
-		release := &lockcmd.Release{Caller: ts.caller(session, 1000), Grant: t.held[0]}
+		release := &lockcmd.Release{Caller: ts.Caller(session, 1000), Grant: t.held[0]}
 		t.held = t.held[1:]
-		ts.running.push(number)
+		ts.running.Push(number)
 		return release
 	}
 	if len(t.wanted) == 0 {
 		t.wanted = ts.plan()
 	}
-	acquire := ts.acquireIn(t.wanted[0].Mode, session, strconv.Itoa(number), t.wanted[0].Name)
+	acquire := ts.AcquireIn(t.wanted[0].Mode, session, strconv.Itoa(number), t.wanted[0].Name)
 	acquire.Priority = ts.rng.Int32N(ts.priorities + 1)
 	t.wanted = t.wanted[1:]
 	if len(t.held) == 0 && ts.combined > 0 && ts.rng.Float64() < ts.combined {
@@ -115,9 +117,9 @@ func (ts *transactions) next(number int) lockcmd.Command {
 
 // step runs one command of the next runnable transaction and returns the latency of Apply.
 func (ts *transactions) step() time.Duration {
-	commands := []lockcmd.Command{ts.next(ts.running.pop())}
+	commands := []lockcmd.Command{ts.next(ts.running.Pop())}
 	start := time.Now()
-	effects := ts.apply(commands)
+	effects := ts.Send(commands)
 	took := time.Since(start)
 	for {
 		for i := range effects.Events {
@@ -126,7 +128,7 @@ func (ts *transactions) step() time.Duration {
 		if !effects.Backlog {
 			return took
 		}
-		effects = ts.apply(nil)
+		effects = ts.Send(nil)
 	}
 }
 
@@ -143,5 +145,5 @@ func (ts *transactions) handleEvent(e *lockcmd.Event) {
 	} else {
 		t.wanted = nil
 	}
-	ts.running.push(number)
+	ts.running.Push(number)
 }

@@ -1,6 +1,10 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // cancel ends a wait (HF-4.9). If the request has not arrived yet, the cancellation is recorded and
 // applies when it does.
@@ -17,24 +21,24 @@ func (t *Table) cancel(c *lockcmd.Cancel) {
 	t.cancelRequest(s, c.Request)
 }
 
-func (t *Table) cancelRequest(s *session, id uint64) {
-	entry, r := t.findDedupEntry(s, id), s.waitsByID[id]
+func (t *Table) cancelRequest(s *state.Session, id uint64) {
+	entry, r := t.state.FindDedupEntry(s, id), s.WaitsByID[id]
 	switch {
-	case entry != nil && entry.kind == dedupImmediate:
+	case entry != nil && entry.Kind == state.DedupImmediate:
 		t.reject(lockcmd.RequestIDReused)
 	case entry != nil:
 		t.replay(entry)
-	case r != nil && !r.isQueued():
+	case r != nil && !r.IsQueued():
 		t.finishAbortedNow(r)
 	case r != nil:
 		t.abortWait(r, lockcmd.Cancelled, lockcmd.NotEnded, "")
 		t.finishAbortedNow(r)
-	case id <= s.floor:
+	case id <= s.Floor:
 		t.reject(lockcmd.StaleRequest)
-		t.result.Floor = s.floor
+		t.result.Floor = s.Floor
 	default:
 		t.result.Outcome = lockcmd.Cancelled
-		t.recordResult(s, &lockcmd.Caller{Request: id}, 0, dedupEarlyCancel)
+		t.recordResult(s, &lockcmd.Caller{Request: id}, 0, state.DedupEarlyCancel)
 	}
 }
 
@@ -42,26 +46,29 @@ func (t *Table) cancelRequest(s *session, id uint64) {
 // nonce is recorded as cancelled. Its digest field then stores the Cancel's offset in the batch,
 // which Restore needs to rebuild the eviction order.
 func (t *Table) cancelByNonce(c *lockcmd.Cancel) {
-	key := cancelNonce(c)
-	n := t.nonces[key]
+	key := state.CancelNonce(c)
+	n := t.state.Nonces[key]
+	if n == nil {
+		t.result.Namespace = c.Namespace
+	}
 	switch {
-	case n == nil && !t.requireNamespace(c, c.Namespace):
-	case n == nil && !t.isV0() && !t.checkByteQuotas(c.Namespace, c.Principal, key.bytes()):
+	case n == nil && !t.require(admit.Namespace(t.state, c, c.Namespace)):
+	case n == nil && !t.state.IsV0() && !t.require(admit.ByteQuotas(t.state, c.Namespace, c.Principal, key.Bytes())):
 	case n == nil:
-		n = &nonce{
-			nonceKey: key.clone(), cancelIndex: t.at.Entry, digest: uint64(t.at.Offset),
-			expiresAt: t.globals.time + endedSessionRetention,
+		n = &state.Nonce{
+			NonceKey: key.Clone(), CancelIndex: t.state.At.Entry, Digest: uint64(t.state.At.Offset),
+			ExpiresAt: t.state.Globals.Time + endedSessionRetention,
 		}
-		t.nonces[n.nonceKey] = n
-		t.cancelledNonces.push(n)
-		t.chargeByName(n.namespace, n.principal, t.nonceBytes(n))
-		t.store.add(n)
+		t.state.Nonces[n.NonceKey] = n
+		t.state.CancelledNonces.Push(n)
+		t.state.ChargeByName(n.Namespace, n.Principal, t.state.NonceBytes(n))
+		t.state.Store.Add(n)
 		t.result.Outcome = lockcmd.Cancelled
-	case n.session == 0:
-		t.result.Outcome, t.result.First = lockcmd.Cancelled, n.cancelIndex
+	case n.Session == 0:
+		t.result.Outcome, t.result.First = lockcmd.Cancelled, n.CancelIndex
 	default:
-		s := t.sessions[n.session]
-		if s.alive() {
+		s := t.state.Sessions[n.Session]
+		if s.Alive() {
 			t.extendSession(s)
 		}
 		t.setResultSession(s)

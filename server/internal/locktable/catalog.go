@@ -4,30 +4,31 @@ import (
 	"errors"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // This file authorizes the commands for API tokens and directory records, and passes them to package catalog.
 
 func (t *Table) createToken(c *lockcmd.CreateToken) {
-	if t.requireAdmin(c) {
-		t.finishTokenCommand(t.catalog.CreateToken(catalog.APIToken{
+	if t.require(admit.Admin(t.state, c)) {
+		t.finishTokenCommand(t.state.Catalog.CreateToken(catalog.APIToken{
 			ID: c.ID, Name: c.Name, Hash: c.Hash, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: c.Principal,
-		}, !t.isV0()))
+		}, !t.state.IsV0()))
 	}
 }
 
 func (t *Table) revokeToken(c *lockcmd.RevokeToken) {
-	if t.requireAdmin(c) {
-		t.finishTokenCommand(t.catalog.RevokeToken(c.ID))
+	if t.require(admit.Admin(t.state, c)) {
+		t.finishTokenCommand(t.state.Catalog.RevokeToken(c.ID))
 	}
 }
 
 // finishTokenCommand sets the result, and makes later exports supersede earlier ones.
 func (t *Table) finishTokenCommand(changed bool, err error) {
-	t.publishTokens()
-	if changed && t.globals.sharding.IsDirectory {
-		t.globals.apiTokenVersion++
+	t.state.PublishTokens()
+	if changed && t.state.Globals.Sharding.IsDirectory {
+		t.state.Globals.APITokenVersion++
 	}
 	switch {
 	case err == nil:
@@ -38,56 +39,50 @@ func (t *Table) finishTokenCommand(changed bool, err error) {
 		t.reject(lockcmd.TokenNotFound)
 	default: // catalog.ErrTooManyTokens
 		t.reject(lockcmd.TooManyTokens)
-		t.result.Limit = uint32(t.tuning.Tokens)
-	}
-}
-
-// publishTokens must follow every call that can change the catalog's tokens.
-func (t *Table) publishTokens() {
-	if tokens := t.catalog.Tokens(); t.admission.Tokens != tokens {
-		t.admission = t.admission.Clone()
-		t.admission.Tokens = tokens
+		t.result.Limit = uint32(t.state.Tuning.Tokens)
 	}
 }
 
 // ExportTokens encodes the unrevoked API tokens for lockcmd.SyncTokens. The result changes only when they do.
-func (t *Table) ExportTokens() []byte { return t.catalog.ExportTokens(t.globals.apiTokenVersion) }
+func (t *Table) ExportTokens() []byte {
+	return t.state.Catalog.ExportTokens(t.state.Globals.APITokenVersion)
+}
 
 // syncTokens imports the directory's tokens into a member, unless it has imported later ones (HF-30.13).
 func (t *Table) syncTokens(c *lockcmd.SyncTokens) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
-	export, ok := t.catalog.DecodeExport(c.Tokens)
+	export, ok := t.state.Catalog.DecodeExport(c.Tokens)
 	if !ok {
 		t.refuse(errMalformedExport)
 		return
 	}
 	t.succeed()
-	if t.globals.sharding.IsDirectory || export.Version < t.globals.apiTokenVersion {
+	if t.state.Globals.Sharding.IsDirectory || export.Version < t.state.Globals.APITokenVersion {
 		return
 	}
-	t.globals.apiTokenVersion = export.Version
-	t.catalog.ImportTokens(export)
-	t.publishTokens()
+	t.state.Globals.APITokenVersion = export.Version
+	t.state.Catalog.ImportTokens(export)
+	t.state.PublishTokens()
 }
 
 // DirectoryRevision returns the number of successful lockcmd.UpdateDirectory commands.
-func (t *Table) DirectoryRevision() uint64 { return t.globals.directoryRevision }
+func (t *Table) DirectoryRevision() uint64 { return t.state.Globals.DirectoryRevision }
 
 // DirectoryRecord returns the value of a record, or nil. The caller may retain it, but must not modify it.
-func (t *Table) DirectoryRecord(key string) []byte { return t.catalog.Record(key) }
+func (t *Table) DirectoryRecord(key string) []byte { return t.state.Catalog.Record(key) }
 
 func (t *Table) updateDirectory(c *lockcmd.UpdateDirectory) {
-	t.result.Revision = t.globals.directoryRevision
-	if c.ExpectedRevision != t.globals.directoryRevision {
+	t.result.Revision = t.state.Globals.DirectoryRevision
+	if c.ExpectedRevision != t.state.Globals.DirectoryRevision {
 		t.reject(lockcmd.RevisionMismatch)
 		return
 	}
 	for _, r := range c.Records {
-		t.catalog.PutRecord(r)
+		t.state.Catalog.PutRecord(r)
 	}
-	t.globals.directoryRevision++
+	t.state.Globals.DirectoryRevision++
 	t.result.Revision++
 	t.succeed()
 }

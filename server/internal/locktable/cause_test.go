@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"go/ast"
@@ -14,16 +14,19 @@ import (
 // an error cannot be turned back into a string. Use a Cause or an enum instead.
 func TestTableComposesNoText(t *testing.T) {
 	var (
-		diagnosticFile = regexp.MustCompile(`_test\.go$|^invariants|^dump`)
-		labelMethod    = regexp.MustCompile(`^(String|Error|Kind)$`)
+		diagnosticFile = regexp.MustCompile(`_test\.go$|^view/dump`)
+		labelMethod    = regexp.MustCompile(`^(String|Error|Kind|FormatOwner)$`)
 		errorCall      = regexp.MustCompile(`^(panic|errors\.New|fmt\.Errorf|l\.missing)$`)
 		formattingCall = regexp.MustCompile(`^(fmt|strconv)\.|\.(Error|String|Kind)$`)
 		word           = regexp.MustCompile(`[A-Za-z]{2}|% ?[a-z]`)
-		// Identifiers that the specification fixes, a bound for scans, and a buffer of lock names.
-		allowed = map[string]bool{`"default"`: true, `"system:directory"`: true, `"\xff"`: true, "x.bounds.String": true}
+		// Identifiers that the specification fixes, a bound for scans, a buffer of lock names, and the byte for a record's kind.
+		allowed = map[string]bool{`"default"`: true, `"system:directory"`: true, `"\xff"`: true, "x.bounds.String": true, "e.Kind": true}
 	)
 	var paths []string
-	for _, pattern := range []string{"*.go", "catalog/*.go", "lockcmd/*.go"} {
+	for _, pattern := range []string{
+		"*.go", "catalog/*.go", "lockcmd/*.go", "view/*.go", "internal/admit/*.go", "internal/conflict/*.go", "internal/deadlock/*.go",
+		"internal/encoding/*.go", "internal/restore/*.go", "internal/state/*.go",
+	} {
 		matches, err := filepath.Glob(pattern)
 		if err != nil || len(matches) == 0 {
 			t.Fatalf("no source files match %s: %v", pattern, err)

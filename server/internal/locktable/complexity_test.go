@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -14,11 +17,11 @@ import (
 // allocated bytes, which unlike time do not depend on the machine.
 
 // applyWithAllocLimit applies a batch and fails the test if it allocates more than limit bytes.
-func (f *fixture) applyWithAllocLimit(t *testing.T, limit int, commands ...lockcmd.Command) lockcmd.Effects {
+func applyWithAllocLimit(f *tabletest.Fixture, t *testing.T, limit int, commands ...lockcmd.Command) lockcmd.Effects {
 	t.Helper()
-	before := allocated()
-	effects := f.apply(commands)
-	if bytes := allocated() - before; bytes > uint64(limit) {
+	before := tabletest.Allocated()
+	effects := f.Send(commands)
+	if bytes := tabletest.Allocated() - before; bytes > uint64(limit) {
 		t.Errorf("allocated %d bytes, want at most %d", bytes, limit)
 	}
 	return effects
@@ -29,22 +32,22 @@ func (f *fixture) applyWithAllocLimit(t *testing.T, limit int, commands ...lockc
 func TestOneRequestCausesManyVictims(t *testing.T) {
 	const rows = 1000
 	for _, wanted := range []string{"a", "b"} {
-		f := newFixture(1)
-		f.mustApply(t, f.acquireX(1, "0500 requester", "a"), lockcmd.Granted)
-		f.mustApply(t, f.acquireX(1, "between", "b"), lockcmd.Granted)
+		f := tabletest.NewFixture(1)
+		f.MustApply(t, f.AcquireX(1, "0500 requester", "a"), lockcmd.Granted)
+		f.MustApply(t, f.AcquireX(1, "between", "b"), lockcmd.Granted)
 		if wanted == "b" {
-			f.mustApply(t, f.acquireX(1, "between", "a"), lockcmd.Queued)
+			f.MustApply(t, f.AcquireX(1, "between", "a"), lockcmd.Queued)
 		}
 		var want, victims []string
 		for i := range rows {
 			want = append(want, fmt.Sprintf("%04d", i))
 			owner := fmt.Sprintf("%04d", i*7%rows)
-			f.mustApply(t, f.acquireX(1, owner, "table/"+owner), lockcmd.Granted)
-			f.mustApply(t, f.acquireIn(lockcmd.S, 1, owner, wanted), lockcmd.Queued)
+			f.MustApply(t, f.AcquireX(1, owner, "table/"+owner), lockcmd.Granted)
+			f.MustApply(t, f.AcquireIn(lockcmd.S, 1, owner, wanted), lockcmd.Queued)
 		}
-		table := f.acquireX(1, "0500 requester", "table")
+		table := f.AcquireX(1, "0500 requester", "table")
 		table.Priority = 1
-		for _, e := range f.applyWithAllocLimit(t, rows*10_000, table).Events {
+		for _, e := range applyWithAllocLimit(f, t, rows*10_000, table).Events {
 			if e.Outcome != lockcmd.DeadlockVictim {
 				continue
 			}
@@ -63,19 +66,19 @@ func TestOneRequestCausesManyVictims(t *testing.T) {
 // for it. The resulting reorders must not each search all waiters.
 func TestOneRequestCausesManyReorders(t *testing.T) {
 	const readers, writers = 200, 1000
-	f := newFixture(1)
-	f.tuning.Steps *= 5 // by default, the request would be aborted after 50 reorders (HF-8.7)
-	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "active", "table/read"), lockcmd.Granted)
-	f.mustApply(t, f.acquireX(1, "writer", "table/written"), lockcmd.Granted)
-	f.mustApply(t, f.acquireX(1, "waiter", "table/read"), lockcmd.Queued)
+	f := tabletest.NewFixture(1)
+	f.State().Tuning.Steps *= 5 // by default, the request would be aborted after 50 reorders (HF-8.7)
+	f.MustApply(t, f.AcquireIn(lockcmd.S, 1, "active", "table/read"), lockcmd.Granted)
+	f.MustApply(t, f.AcquireX(1, "writer", "table/written"), lockcmd.Granted)
+	f.MustApply(t, f.AcquireX(1, "waiter", "table/read"), lockcmd.Queued)
 	for i := range writers {
 		if i%(writers/readers) == 0 {
-			f.mustApply(t, f.acquireIn(lockcmd.S, 1, fmt.Sprint("reader ", i), "table"), lockcmd.Queued)
+			f.MustApply(t, f.AcquireIn(lockcmd.S, 1, fmt.Sprint("reader ", i), "table"), lockcmd.Queued)
 		}
-		f.mustApply(t, f.acquireX(1, fmt.Sprint("writer ", i), "table/written"), lockcmd.Queued)
+		f.MustApply(t, f.AcquireX(1, fmt.Sprint("writer ", i), "table/written"), lockcmd.Queued)
 	}
 	reorders := 0
-	for _, e := range f.applyWithAllocLimit(t, 20_000_000, f.acquireX(1, "active", "table/next")).Events {
+	for _, e := range applyWithAllocLimit(f, t, 20_000_000, f.AcquireX(1, "active", "table/next")).Events {
 		if e.Kind == lockcmd.EventDeadlock && e.Victim == (lockcmd.Index{}) {
 			reorders++
 		}
@@ -88,33 +91,33 @@ func TestOneRequestCausesManyReorders(t *testing.T) {
 // HF-8.3, HF-8.6: choosing 64 soft edges must not enumerate all pairs of waits.
 func TestCycleOfOwnersWithManyWaits(t *testing.T) {
 	const waits = 300
-	f := newFixture(3)
-	f.mustApply(t, f.acquireX(1, "", "a"), lockcmd.Granted)
-	f.mustApply(t, f.acquireX(3, "", "b"), lockcmd.Granted)
+	f := tabletest.NewFixture(3)
+	f.MustApply(t, f.AcquireX(1, "", "a"), lockcmd.Granted)
+	f.MustApply(t, f.AcquireX(3, "", "b"), lockcmd.Granted)
 	for i := range 2 * waits {
-		f.mustApply(t, f.acquireX(lockcmd.SessionID(2+i/waits), "", "a"), lockcmd.Queued)
+		f.MustApply(t, f.AcquireX(lockcmd.SessionID(2+i/waits), "", "a"), lockcmd.Queued)
 	}
-	if got := f.applyWithAllocLimit(t, waits*2000, f.acquireX(2, "", "b")).Results[0]; got.Outcome != lockcmd.DeadlockVictim {
+	if got := applyWithAllocLimit(f, t, waits*2000, f.AcquireX(2, "", "b")).Results[0]; got.Outcome != lockcmd.DeadlockVictim {
 		t.Errorf("got %+v, want DeadlockVictim", got)
 	}
 }
 
 // HF-5.2: a conversion updates only one path among the grant's roughly 2,000 holds.
 func TestConvertOneOfManyDeepClaims(t *testing.T) {
-	f := newFixture(1)
-	all := f.acquireX(1, "", "")
+	f := tabletest.NewFixture(1)
+	all := f.AcquireX(1, "", "")
 	all.Claims = nil
 	for i := range 64 {
 		all.Claims = append(all.Claims, lockcmd.Claim{Name: fmt.Sprint("root/", i, strings.Repeat("/a", 30)), Mode: lockcmd.S})
 	}
-	grant := f.mustApply(t, all, lockcmd.Granted).Grant.ID
+	grant := f.MustApply(t, all, lockcmd.Granted).Grant.ID
 	for _, mode := range []lockcmd.Mode{lockcmd.X, lockcmd.S, lockcmd.None} {
-		convert := &lockcmd.Convert{Caller: f.caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
-		if got := f.applyWithAllocLimit(t, 80_000, convert).Results[0]; got.Outcome != lockcmd.Granted {
+		convert := &lockcmd.Convert{Caller: f.Caller(1, 1000), Grant: grant, Name: all.Claims[1].Name, Mode: mode}
+		if got := applyWithAllocLimit(f, t, 80_000, convert).Results[0]; got.Outcome != lockcmd.Granted {
 			t.Errorf("got %+v, want Granted", got)
 		}
 	}
-	if err := f.CheckInvariants(); err != nil {
+	if err := invariant.Check(f.Table); err != nil {
 		t.Error(err)
 	}
 }
@@ -122,15 +125,15 @@ func TestConvertOneOfManyDeepClaims(t *testing.T) {
 // HF-2.3a: a batch that leaves a backlog must not visit every namespace.
 func TestBacklogCostIsIndependentOfNamespaces(t *testing.T) {
 	const namespaces = 20_000
-	f := &fixture{Table: NewWithTuning(lockcmd.Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
+	f := &tabletest.Fixture{Table: locktable.NewWithTuning(lockcmd.Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 1, RetainedSessions: 1})}
 	for i := range namespaces {
-		f.apply([]lockcmd.Command{&lockcmd.OpenSession{Namespace: fmt.Sprint("n", i), TTL: day}})
+		f.Send([]lockcmd.Command{&lockcmd.OpenSession{Namespace: fmt.Sprint("n", i), TTL: tabletest.Day}})
 	}
 	for i := range 10 {
-		f.mustApply(t, &lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: fmt.Sprint(i), Mode: lockcmd.X}}}, lockcmd.Granted)
+		f.MustApply(t, &lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: []lockcmd.Claim{{Name: fmt.Sprint(i), Mode: lockcmd.X}}}, lockcmd.Granted)
 	}
-	f.apply([]lockcmd.Command{&lockcmd.CloseSession{Session: 1}})
-	if !f.applyWithAllocLimit(t, namespaces).Backlog {
+	f.Send([]lockcmd.Command{&lockcmd.CloseSession{Session: 1}})
+	if !applyWithAllocLimit(f, t, namespaces).Backlog {
 		t.Error("backlog is empty")
 	}
 }
@@ -151,42 +154,42 @@ func timed(prepare func(b *testing.B) (step func())) func(*testing.B) {
 // detect.
 func BenchmarkWorstCases(b *testing.B) {
 	b.Run("victims that lose their locks", timed(func(b *testing.B) func() {
-		f := newFixture(1)
-		f.mustApply(b, f.acquireX(1, "requester", "a"), lockcmd.Granted)
+		f := tabletest.NewFixture(1)
+		f.MustApply(b, f.AcquireX(1, "requester", "a"), lockcmd.Granted)
 		for i := range 10_000 {
 			owner := strconv.Itoa(i)
-			f.mustApply(b, f.acquireX(1, owner, "table/"+owner), lockcmd.Granted)
-			waits := f.acquireIn(lockcmd.S, 1, owner, "a")
+			f.MustApply(b, f.AcquireX(1, owner, "table/"+owner), lockcmd.Granted)
+			waits := f.AcquireIn(lockcmd.S, 1, owner, "a")
 			waits.OnDeadlock = lockcmd.ReleaseOwner
-			f.mustApply(b, waits, lockcmd.Queued)
+			f.MustApply(b, waits, lockcmd.Queued)
 		}
-		table := f.acquireX(1, "requester", "table")
+		table := f.AcquireX(1, "requester", "table")
 		table.Priority = 1
-		return func() { f.apply([]lockcmd.Command{table}) }
+		return func() { f.Send([]lockcmd.Command{table}) }
 	}))
 	b.Run("re-entries of a widely held name", func(b *testing.B) { // setup is slow, so the table is reused
-		f := newFixture(101)
+		f := tabletest.NewFixture(101)
 		for i := range 100_000 {
-			f.mustApply(b, f.acquireX(lockcmd.SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), lockcmd.Granted)
+			f.MustApply(b, f.AcquireX(lockcmd.SessionID(2+i%100), "", "table/"+strconv.Itoa(i)), lockcmd.Granted)
 		}
-		f.mustApply(b, f.acquireX(1, "", "table/x"), lockcmd.Granted)
-		f.mustApply(b, f.acquireX(1, "", "table/y"), lockcmd.Granted)
+		f.MustApply(b, f.AcquireX(1, "", "table/x"), lockcmd.Granted)
+		f.MustApply(b, f.AcquireX(1, "", "table/y"), lockcmd.Granted)
 		for b.Loop() {
 			for range 1024 {
-				f.mustApply(b, f.acquireIn(lockcmd.IX, 1, "", "table"), lockcmd.Granted)
+				f.MustApply(b, f.AcquireIn(lockcmd.IX, 1, "", "table"), lockcmd.Granted)
 			}
 		}
 	})
 	b.Run("tombstones below one name", timed(func(b *testing.B) func() {
-		f := newFixture(100)
+		f := tabletest.NewFixture(100)
 		for i := range 100_000 {
-			row := f.acquireX(lockcmd.SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
+			row := f.AcquireX(lockcmd.SessionID(1+i%100), "", "table/"+strconv.Itoa(i))
 			row.LockDelay = 1000
-			f.mustApply(b, row, lockcmd.Granted)
+			f.MustApply(b, row, lockcmd.Granted)
 		}
 		return func() {
-			for f.index += uint64(day); f.grantCount > 0 || len(f.tombstones) > 0; {
-				f.apply(nil)
+			for f.LastIndex += uint64(tabletest.Day); f.State().GrantCount > 0 || len(f.State().Tombstones) > 0; {
+				f.Send(nil)
 			}
 		}
 	}))

@@ -1,8 +1,8 @@
 package locktable
 
 import (
-	"strings"
-
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -14,21 +14,21 @@ func (t *Table) convert(c *lockcmd.Convert) {
 		return
 	}
 	digest := t.digest(c)
-	if t.deduplicate(s, &c.Caller, digest, dedupWaitable) {
+	if t.deduplicate(s, &c.Caller, digest, state.DedupWaitable) {
 		return
 	}
 	g := t.heldGrant(s, c.Grant)
 	if g == nil {
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
-	if g.pendingConvert != nil && g.pendingConvert.isQueued() {
+	if g.PendingConvert != nil && g.PendingConvert.IsQueued() {
 		t.reject(lockcmd.ConversionWaiting)
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
-	claim, rejection := g.claimToConvert(c.Name)
-	if rejection == lockcmd.NoRejection && c.Mode == lockcmd.None && len(g.namedClaims(nil)) == 1 {
+	claim, rejection := g.ClaimToConvert(c.Name)
+	if rejection == lockcmd.NoRejection && c.Mode == lockcmd.None && len(g.NamedClaims(nil)) == 1 {
 		rejection = lockcmd.LastClaim
 	}
 	if claim.TakesPermits() && c.Mode != lockcmd.None && c.Mode != claim.Mode {
@@ -36,7 +36,7 @@ func (t *Table) convert(c *lockcmd.Convert) {
 	}
 	if rejection != lockcmd.NoRejection {
 		t.reject(rejection)
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
 	if claim.Mode.Covers(c.Mode) {
@@ -44,166 +44,106 @@ func (t *Table) convert(c *lockcmd.Convert) {
 		return
 	}
 	// The first upgrade allocates the grant's extras.
-	if !t.requireLock(&c.Caller, s.namespace, []lockcmd.Claim{claim}) || g.newToken == 0 && !t.checkShare(&s.tenant, grantSize) {
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+	if !t.require(admit.Lock(t.state, &c.Caller, s.Namespace, []lockcmd.Claim{claim})) || g.NewToken == 0 && !t.require(admit.Share(t.state, &s.Tenant, state.GrantSize)) {
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
 	to := lockcmd.Claim{Name: claim.Name, Mode: c.Mode}
-	if t.rejectViolation(t.upgradeViolation(s.namespace, claim, to)) {
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+	if !t.require(admit.UpgradePolicy(t.state, s.Namespace, claim, to)) {
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
 	t.requestUpgrade(s, c, g, to, digest)
 }
 
-// claimToConvert returns the grant's explicit claim on name. The name may be empty if the grant has
-// only one explicit claim.
-func (g *grant) claimToConvert(name string) (lockcmd.Claim, lockcmd.Rejection) {
-	named := g.namedClaims(nil)
-	if name == "" && len(named) == 1 {
-		return named[0], lockcmd.NoRejection
-	}
-	for _, c := range named {
-		if c.Name == name {
-			return c, lockcmd.NoRejection
-		}
-	}
-	return lockcmd.Claim{}, lockcmd.NoSuchClaim
-}
-
 // downgrade weakens or drops a claim. The fencing token does not change.
-func (t *Table) downgrade(s *session, c *lockcmd.Convert, g *grant, to lockcmd.Claim, unchanged bool, digest uint64) {
+func (t *Table) downgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, to lockcmd.Claim, unchanged bool, digest uint64) {
 	if !unchanged {
 		t.setClaim(g, to)
-		t.emit(lockcmd.Event{
-			Kind: lockcmd.EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
-			Request: c.Request, Claims: []lockcmd.Claim{to}, Grant: t.grantInfo(g),
-			SessionMetadata: s.metadata, Metadata: g.Metadata,
-		})
+		t.emitImmediate(lockcmd.EventConverted, g, c.Request, []lockcmd.Claim{to}, t.grantInfo(g))
 	}
 	t.setGranted(g)
-	t.recordResult(s, &c.Caller, digest, dedupWaitable)
+	t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 	if !unchanged {
-		t.grantWaitersOrDefer(s.ns)
+		t.grantWaitersOrDefer(s.NS)
 	}
 }
 
 // requestUpgrade grants or queues a conversion to a mode that the claim does not cover.
-func (t *Table) requestUpgrade(s *session, c *lockcmd.Convert, g *grant, to lockcmd.Claim, digest uint64) {
-	o := g.owner
-	r := &request{
-		arrival: t.at, arrivedAt: t.globals.time, session: s, id: c.Request, digest: digest,
-		ownerKey: o.key, named: []lockcmd.Claim{to}, converts: g.id, deadline: t.globals.time + c.WaitLimit,
-		priority: c.Priority, pureConversion: true, onDeadlock: c.OnDeadlock, groups: t.cloneGroups(c.Groups),
-		nesting: t.conversionNesting(g, c.Parents), ns: s.ns, owner: o, grant: g,
+func (t *Table) requestUpgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, to lockcmd.Claim, digest uint64) {
+	o := g.Owner
+	r := &state.Request{
+		Arrival: t.state.At, ArrivedAt: t.state.Globals.Time, Session: s, ID: c.Request, Digest: digest,
+		OwnerKey: o.Key, Named: []lockcmd.Claim{to}, Converts: g.ID, Deadline: t.state.Globals.Time + c.WaitLimit,
+		Priority: c.Priority, PureConversion: true, OnDeadlock: c.OnDeadlock, Groups: t.state.CloneGroups(c.Groups),
+		Nesting: admit.ConversionNesting(t.state, g, c.Parents), NS: s.NS, Owner: o, Grant: g,
 	}
-	changed := g.upgradeClaims(to)
-	if c.WaitLimit > 0 && !t.checkEnclosing(r.nesting, changed) || !t.checkUpgradePrevention(r, c.WaitLimit) {
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
+	changed := g.UpgradeClaims(to)
+	if !t.require(admit.Upgrade(t.state, r, changed, c.WaitLimit, &t.orders)) {
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
 	// If the grant's other claims already imply the new mode, the upgrade has no queue entries. It takes
 	// nothing that the grant does not hold, so it must not be suspended.
-	if len(changed) > 0 || t.isV0() && c.WaitLimit == 0 {
-		r.suspension = t.suspensionOf(&requestInfo{owner: o, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: t.at, upgrade: true})
+	if len(changed) > 0 || t.state.IsV0() && c.WaitLimit == 0 {
+		r.Suspension = admit.SuspensionOf(t.state, &admit.RequestInfo{Owner: o, Named: r.Named, Parents: r.Parents, Declaration: r.Declaration, Arrival: t.state.At, Upgrade: true})
 	}
-	r.initEntries(changed, s.ns.findAll(changed))
+	r.InitEntries(changed, s.NS.FindAll(changed))
 	t.grantOrQueue(r, c.WaitLimit, func() {
 		t.upgrade(g, to)
 		t.setGranted(g)
-		t.recordResult(s, &c.Caller, digest, dedupWaitable)
-		t.emit(lockcmd.Event{
-			Kind: lockcmd.EventConverted, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
-			Request: c.Request, Claims: []lockcmd.Claim{to}, Grant: t.grantInfo(g),
-			SessionMetadata: s.metadata, Metadata: g.Metadata,
-		})
+		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
+		t.emitImmediate(lockcmd.EventConverted, g, c.Request, []lockcmd.Claim{to}, t.grantInfo(g))
 	})
 }
 
-// upgradeClaims returns the claims that an upgrade must wait for: each name on which the grant's
-// mode changes, with its new mode.
-func (g *grant) upgradeClaims(to lockcmd.Claim) []lockcmd.Claim {
-	var changed []lockcmd.Claim
-	path := g.pathAfterConvert(to)
-	for h := range g.eachHold() {
-		if len(path) > 0 && g.table().lockOf(h).name == path[0].Name {
-			if h.mode != path[0].Mode {
-				changed = append(changed, path[0])
-			}
-			path = path[1:]
-		}
-	}
-	return changed
-}
-
-// pathAfterConvert returns the modes that the grant would hold on to.Name and its ancestors after
-// the conversion. The mode is None where the hold would be dropped.
-func (g *grant) pathAfterConvert(to lockcmd.Claim) []lockcmd.Claim {
-	path := lockcmd.ExpandClaims(nil, []lockcmd.Claim{to})
-	for _, c := range g.namedClaims(nil) {
-		g.table().meter.add(len(path))
-		if c.Name == to.Name {
-			continue
-		}
-		for i, on := range path {
-			switch rest, within := strings.CutPrefix(c.Name, on.Name); {
-			case rest == "":
-				path[i].Mode = on.Mode.Join(c.Mode)
-			case within && rest[0] == '/':
-				path[i].Mode = on.Mode.Join(c.Mode.Implied())
-			}
-		}
-	}
-	return path
-}
-
 // upgrade applies a granted upgrade and issues a new fencing token (HF-6.1).
-func (t *Table) upgrade(g *grant, to lockcmd.Claim) {
+func (t *Table) upgrade(g *state.Grant, to lockcmd.Claim) {
 	t.setClaim(g, to)
-	g.mutableExtras().newToken = t.nextToken()
+	g.MutableExtras().NewToken = t.state.NextToken()
 	t.wakeForMinHolds(g)
 }
 
 // setClaim changes one named claim and updates the holds on its ancestors. The next event must be
 // the one that reports the conversion.
-func (t *Table) setClaim(g *grant, to lockcmd.Claim) {
-	t.converted = new(g.holdRecord())
-	t.unindexGrant(g)
-	defer t.indexGrant(g)
+func (t *Table) setClaim(g *state.Grant, to lockcmd.Claim) {
+	t.converted = new(g.HoldRecord())
+	t.state.UnindexGrant(g)
+	defer t.state.IndexGrant(g)
 	if g.Declaration != nil {
-		g.session().job(g.Declaration).count(g.namedClaims(nil), false, -1)
+		g.Session().Job(g.Declaration).Count(g.NamedClaims(nil), false, -1)
 	}
-	t.store.touch(g.header())
-	path := g.pathAfterConvert(to)
-	for end := &g.holds; len(path) > 0; {
+	t.state.Store.Touch(g.Header())
+	path := g.PathAfterConvert(to)
+	for end := &g.Holds; len(path) > 0; {
 		n := *end
-		h := t.holds.At(n)
-		if t.lockOf(h).name != path[0].Name {
-			end = &h.next
+		h := t.state.Holds.At(n)
+		if t.state.LockOf(h).Name != path[0].Name {
+			end = &h.Next
 			continue
 		}
 		mode := path[0].Mode
 		path = path[1:]
 		if len(path) == 0 {
-			h.named = to.Mode
-			if l := t.lockOf(h); l.semaphore != nil { // the hold may remain for a descendant
-				l.semaphore.removeHolder(g)
-				l.removeUnusedSemaphore()
+			h.Named = to.Mode
+			if l := t.state.LockOf(h); l.Semaphore != nil { // the hold may remain for a descendant
+				l.Semaphore.RemoveHolder(g)
+				l.RemoveUnusedSemaphore()
 			}
 		}
 		switch mode {
-		case h.mode:
+		case h.Mode:
 		case lockcmd.None:
-			*end = h.next
-			delete(g.holdsByName, t.lockOf(h).name)
-			t.dropHold(n, h, g.owner)
+			*end = h.Next
+			delete(g.HoldsByName, t.state.LockOf(h).Name)
+			t.state.DropHold(n, h, g.Owner)
 		default:
-			t.setHold(h, mode, h.ending)
+			t.state.SetHold(h, mode, h.Ending)
 		}
 	}
 	if g.Declaration != nil {
-		j := g.session().job(g.Declaration)
-		j.count(g.namedClaims(nil), false, +1)
-		j.update(g.owner, 0, 0)
+		j := g.Session().Job(g.Declaration)
+		j.Count(g.NamedClaims(nil), false, +1)
+		j.Update(g.Owner, 0, 0)
 	}
 }

@@ -1,12 +1,12 @@
 package locktable
 
 import (
-	"iter"
 	"math"
-	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -17,36 +17,36 @@ import (
 
 // deduplicate applies the caller's acknowledgement and looks up its request ID. It returns true if
 // that has determined the result, because the command is a retry or its ID is stale or reused.
-func (t *Table) deduplicate(s *session, c *lockcmd.Caller, digest uint64, kind dedupKind) bool {
+func (t *Table) deduplicate(s *state.Session, c *lockcmd.Caller, digest uint64, kind state.DedupKind) bool {
 	t.acknowledge(s, c.Acked)
 	if c.Request == 0 {
 		return false
 	}
-	if entry := t.findDedupEntry(s, c.Request); entry != nil {
+	if entry := t.state.FindDedupEntry(s, c.Request); entry != nil {
 		switch {
-		case entry.kind == dedupEarlyCancel && kind == dedupWaitable:
+		case entry.Kind == state.DedupEarlyCancel && kind == state.DedupWaitable:
 			t.replay(entry)
-		case entry.digest != digest || entry.kind == dedupEarlyCancel:
+		case entry.Digest != digest || entry.Kind == state.DedupEarlyCancel:
 			t.reject(lockcmd.RequestIDReused)
 		default:
 			t.replay(entry)
 		}
 		return true
 	}
-	if r := s.waitsByID[c.Request]; r != nil {
+	if r := s.WaitsByID[c.Request]; r != nil {
 		switch {
-		case r.digest != digest:
+		case r.Digest != digest:
 			t.reject(lockcmd.RequestIDReused)
-		case !r.isQueued():
+		case !r.IsQueued():
 			t.finishAbortedNow(r)
 		default:
 			t.setQueued(r)
 		}
 		return true
 	}
-	if c.Request <= s.floor {
+	if c.Request <= s.Floor {
 		t.reject(lockcmd.StaleRequest)
-		t.result.Floor = s.floor
+		t.result.Floor = s.Floor
 		return true
 	}
 	return false
@@ -54,67 +54,31 @@ func (t *Table) deduplicate(s *session, c *lockcmd.Caller, digest uint64, kind d
 
 // replay fills in the result from a deduplication entry. The grant's deadlines and end reason
 // reflect the current state (HF-7.2, HF-2.9).
-func (t *Table) replay(entry *dedupEntry) {
+func (t *Table) replay(entry *state.DedupEntry) {
 	r := t.result
-	r.First, r.Outcome, r.Rejection = entry.firstIndex, entry.outcome, entry.rejection
-	r.Ended, r.Detail = entry.ended, entry.detail()
-	r.Quota, r.Cause = entry.quota(), entry.cause()
-	if entry.grantID == 0 {
+	r.First, r.Outcome, r.Rejection = entry.FirstIndex, entry.Outcome, entry.Rejection
+	r.Ended, r.Detail = entry.Ended, entry.Detail()
+	r.Quota, r.Cause = entry.Quota(), entry.Cause()
+	if entry.GrantID == 0 {
 		return
 	}
-	r.Grant = lockcmd.GrantInfo{ID: entry.grantID, Token: entry.token()}
-	if entry.grant == 0 {
+	r.Grant = lockcmd.GrantInfo{ID: entry.GrantID, Token: entry.Token()}
+	if entry.Grant == 0 {
 		return
 	}
-	switch g := t.store.grants.At(entry.grant); {
-	case g.ended != lockcmd.NotEnded:
-		r.Ended, r.Detail = g.ended, g.detail
-	case g.isEnding():
-		r.Ended, r.Detail = g.endReason()
+	switch g := t.state.Store.Grants.At(entry.Grant); {
+	case g.Ended != lockcmd.NotEnded:
+		r.Ended, r.Detail = g.Ended, g.Detail
+	case g.IsEnding():
+		r.Ended, r.Detail = g.EndReason()
 	default:
 		r.Grant = t.grantInfo(g)
-		r.Grant.Token = entry.token()
-	}
-}
-
-func (entry *dedupEntry) token() lockcmd.Token {
-	if entry.details != nil {
-		return entry.details.token
-	}
-	return lockcmd.Token(entry.grantID)
-}
-
-func (entry *dedupEntry) detail() string {
-	if entry.details != nil {
-		return entry.details.detail
-	}
-	return ""
-}
-
-func (entry *dedupEntry) quota() lockcmd.QuotaLimit {
-	if entry.details != nil {
-		return entry.details.quota
-	}
-	return lockcmd.QuotaLimit{}
-}
-
-func (entry *dedupEntry) cause() *lockcmd.Cause {
-	if entry.details != nil {
-		return entry.details.cause
-	}
-	return nil
-}
-
-// setDetails stores the rarely used fields. It allocates only if one of them differs from the
-// default.
-func (entry *dedupEntry) setDetails(token lockcmd.Token, detail string, quota lockcmd.QuotaLimit, cause *lockcmd.Cause) {
-	if token != lockcmd.Token(entry.grantID) || detail != "" || quota.Resource != lockcmd.NoResource || cause != nil {
-		entry.details = &dedupDetails{token, strings.Clone(detail), quota, cause}
+		r.Grant.Token = entry.Token()
 	}
 }
 
 // recordResult caches the current result if the command has a request ID (HF-7.2).
-func (t *Table) recordResult(s *session, c *lockcmd.Caller, digest uint64, kind dedupKind) {
+func (t *Table) recordResult(s *state.Session, c *lockcmd.Caller, digest uint64, kind state.DedupKind) {
 	if c.Request == 0 {
 		return
 	}
@@ -122,115 +86,56 @@ func (t *Table) recordResult(s *session, c *lockcmd.Caller, digest uint64, kind 
 }
 
 // addDedupEntry caches a result. This may evict an older one, even from another session.
-func (t *Table) addDedupEntry(s *session, request, digest uint64, kind dedupKind, r *lockcmd.Result) {
-	entry := t.store.newDedupEntry()
-	entry.session, entry.request, entry.digest, entry.kind = s, request, digest, kind
-	entry.outcome, entry.rejection, entry.ended = r.Outcome, r.Rejection, r.Ended
-	entry.grantID, entry.firstIndex = r.Grant.ID, t.at.Entry
-	if t.isV0() && r.Cause != nil {
-		entry.setDetails(r.Grant.Token, causeTextV0(r.Cause), r.Quota, nil)
+func (t *Table) addDedupEntry(s *state.Session, request, digest uint64, kind state.DedupKind, r *lockcmd.Result) {
+	entry := t.state.Store.NewDedupEntry()
+	entry.Session, entry.Request, entry.Digest, entry.Kind = s, request, digest, kind
+	entry.Outcome, entry.Rejection, entry.Ended = r.Outcome, r.Rejection, r.Ended
+	entry.GrantID, entry.FirstIndex = r.Grant.ID, t.state.At.Entry
+	if t.state.IsV0() && r.Cause != nil {
+		entry.SetDetails(r.Grant.Token, causeTextV0(r.Cause), r.Quota, nil)
 	} else {
-		entry.setDetails(r.Grant.Token, r.Detail, r.Quota, r.Cause)
+		entry.SetDetails(r.Grant.Token, r.Detail, r.Quota, r.Cause)
 	}
-	if s.dedup.Last != 0 {
-		entry.seq = t.store.dedup.At(s.dedup.Last).seq + 1
+	if s.Dedup.Last != 0 {
+		entry.Seq = t.state.Store.Dedup.At(s.Dedup.Last).Seq + 1
 	}
-	if entry.tracksGrant() {
-		if g := t.grant(entry.grantID); g != nil {
-			t.retainGrant(entry, g)
+	if entry.TracksGrant() {
+		if g := t.state.Grant(entry.GrantID); g != nil {
+			t.state.RetainGrant(entry, g)
 		}
 	}
-	t.attachDedupEntry(s, entry)
-	t.store.register(entry.header())
-	t.limitResults(s, entry.bytes())
-}
-
-// attachDedupEntry adds an entry to its session's list and to the index.
-func (t *Table) attachDedupEntry(s *session, entry *dedupEntry) {
-	if s.dedup.Len == 0 || entry.request < s.minDedupID {
-		s.minDedupID = entry.request
-	}
-	s.maxDedupID = max(s.maxDedupID, entry.request)
-	s.dedup.PushBack(dedupRef(entry.slot), &entry.links, t.dedupLinks(s.dedup.Last))
-	t.dedupIndex.Add(dedupHash(s, entry.request), entry.slot)
-	s.tenant.charge(lockcmd.Usage{Results: 1, Bytes: entry.bytes()})
-	if s.dedup.Len == 1 {
-		for _, a := range &s.tenant {
-			t.addToPool(a, s)
-		}
-	}
-}
-
-func (t *Table) dedupLinks(n dedupRef) *list.ChainLinks[dedupRef] { return &t.store.dedup.At(n).links }
-
-// tracksGrant reports whether a replay needs the grant's current state. The entry of a final
-// release does not, because it stores the end reason itself.
-func (entry *dedupEntry) tracksGrant() bool {
-	return entry.grantID != 0 && entry.ended == lockcmd.NotEnded
-}
-
-// retainGrant keeps g allocated for as long as the entry exists.
-func (t *Table) retainGrant(entry *dedupEntry, g *grant) {
-	entry.grant = grantRef(g.slot)
-	g.refs++
-}
-
-// eachDedupEntry yields a session's entries in completion order. The current entry may be dropped
-// during the iteration.
-func (t *Table) eachDedupEntry(s *session) iter.Seq[*dedupEntry] {
-	return func(yield func(*dedupEntry) bool) {
-		for n := s.dedup.First; n != 0; {
-			entry := t.store.dedup.At(n)
-			n = entry.links.Next
-			if !yield(entry) {
-				return
-			}
-		}
-	}
-}
-
-// dropDedupEntry frees an entry and releases its reference to the grant.
-func (t *Table) dropDedupEntry(s *session, entry *dedupEntry) {
-	grant := entry.grant
-	t.meter.add(entrySteps)
-	s.dedup.Remove(&entry.links, t.dedupLinks(entry.links.Prev), t.dedupLinks(entry.links.Next))
-	t.dedupIndex.Remove(dedupHash(s, entry.request), entry.slot)
-	s.tenant.charge(lockcmd.Usage{Results: -1, Bytes: -entry.bytes()})
-	t.store.dropDedupEntry(entry)
-	if grant != 0 {
-		g := t.store.grants.At(grant)
-		g.refs--
-		t.freeIfUnreferenced(g)
-	}
+	t.state.AttachDedupEntry(s, entry)
+	t.state.Store.Register(entry.Header())
+	t.limitResults(s, entry.Bytes())
 }
 
 // acknowledge drops the entries with IDs up to acked and raises the floor to it (HF-7.2).
-func (t *Table) acknowledge(s *session, acked uint64) {
-	if acked == 0 || acked <= s.floor && s.dedup.Len == 0 {
+func (t *Table) acknowledge(s *state.Session, acked uint64) {
+	if acked == 0 || acked <= s.Floor && s.Dedup.Len == 0 {
 		return
 	}
-	if acked > s.floor {
-		t.store.touch(s.header())
-		s.floor = acked
+	if acked > s.Floor {
+		t.state.Store.Touch(s.Header())
+		s.Floor = acked
 	}
-	if acked < s.minDedupID {
+	if acked < s.MinDedupID {
 		return
 	}
-	if acked-s.minDedupID < uint64(s.dedup.Len) { // lookups are cheaper than a full scan
-		for n := range acked - s.minDedupID + 1 {
-			if entry := t.findDedupEntry(s, s.minDedupID+n); entry != nil {
-				t.dropDedupEntry(s, entry)
+	if acked-s.MinDedupID < uint64(s.Dedup.Len) { // lookups are cheaper than a full scan
+		for n := range acked - s.MinDedupID + 1 {
+			if entry := t.state.FindDedupEntry(s, s.MinDedupID+n); entry != nil {
+				t.state.DropDedupEntry(s, entry)
 			}
 		}
-		s.minDedupID = acked + 1
+		s.MinDedupID = acked + 1
 		return
 	}
-	s.minDedupID = math.MaxUint64
-	for entry := range t.eachDedupEntry(s) {
-		if entry.request <= acked {
-			t.dropDedupEntry(s, entry)
+	s.MinDedupID = math.MaxUint64
+	for entry := range t.state.EachDedupEntry(s) {
+		if entry.Request <= acked {
+			t.state.DropDedupEntry(s, entry)
 		} else {
-			s.minDedupID = min(s.minDedupID, entry.request)
+			s.MinDedupID = min(s.MinDedupID, entry.Request)
 		}
 	}
 }
@@ -241,52 +146,62 @@ const maxPurgesPerBatch = 4096
 
 // purgeEndedSessions drops deduplication entries that no retry can reach anymore.
 func (t *Table) purgeEndedSessions() {
-	for remaining := maxPurgesPerBatch; remaining > 0 && t.purgeQueue.len() > 0; {
-		s := t.purgeQueue.all()[0]
+	for remaining := maxPurgesPerBatch; remaining > 0 && t.state.PurgeQueue.Len() > 0; {
+		s := t.state.PurgeQueue.All()[0]
 		// Removing a session without entries must not count toward the limit. A replica restored from a
 		// snapshot does not queue such sessions, so it would purge more entries and diverge.
-		if s.dedup.Len == 0 {
-			t.purgeQueue.pop()
+		if s.Dedup.Len == 0 {
+			t.state.PurgeQueue.Pop()
 			continue
 		}
-		t.dropDedupEntry(s, t.store.dedup.At(s.dedup.First))
+		t.state.DropDedupEntry(s, t.state.Store.Dedup.At(s.Dedup.First))
 		remaining--
 	}
 }
 
-func (t *Table) dropDedupEntries(s *session) {
-	for _, a := range &s.tenant {
-		a.removeFromPool(s)
+// digest hashes a command's arguments. It distinguishes a retry from a different command that
+// reuses the request ID or nonce (HF-7.1).
+func (t *Table) digest(c lockcmd.Command) uint64 {
+	t.digestBuf.Encoder = t.digestBuf.Encoder[:0]
+	t.digestBuf.DigestInput(c)
+	return xxhash.Sum64(t.digestBuf.Encoder)
+}
+
+// Limits on the unacknowledged results of a namespace or principal (HF-16.2).
+//
+// Rejecting commands cannot bound these results, because renewals and releases must succeed and a
+// rejection is itself a result. Once an account has too many, each new result therefore evicts the
+// account's oldest one, in whichever session that is. Clients that acknowledge their results have
+// only recent ones, so they are affected last.
+//
+// An account's pool orders its sessions by their oldest result. To keep commands cheap, a session is
+// inserted with its first result and is moved only when an eviction finds it to be out of place.
+
+// limitResults makes room for the result of the given size that a session has just stored. An account that is
+// out of bytes frees at least as many, which takes at most 11 evictions.
+func (t *Table) limitResults(s *state.Session, size int64) {
+	if t.state.IsV0() {
+		t.limitResultsV0(s)
+		return
 	}
-	for entry := range t.eachDedupEntry(s) {
-		t.dropDedupEntry(s, entry)
+	before := [lockcmd.ScopeCount]int64{s.Tenant[lockcmd.NamespaceScope].Bytes - size, s.Tenant[lockcmd.PrincipalScope].Bytes - size}
+	if s.Dedup.Len > uint32(t.state.Tuning.DedupEntries) {
+		t.evictOldestEntry(s)
+	}
+	if t.state.Tuning.MaxResults == 0 {
+		return
+	}
+	for scope, a := range &s.Tenant {
+		for a.Bytes > before[scope] && admit.HasTooManyResults(t.state, a) {
+			t.evictOldestEntry(t.state.OldestInPool(a))
+		}
 	}
 }
 
-// findDedupEntry returns the entry for a request ID, or nil.
-func (t *Table) findDedupEntry(s *session, request uint64) *dedupEntry {
-	// The two common cases need no index lookup: a new request, and acknowledging the oldest one.
-	if s.dedup.Len == 0 || request > s.maxDedupID {
-		return nil
-	}
-	if oldest := t.store.dedup.At(s.dedup.First); oldest.request == request {
-		return oldest
-	}
-	n := t.dedupIndex.Find(dedupHash(s, request), func(n uint32) bool {
-		entry := t.store.dedup.At(dedupRef(n))
-		return entry.request == request && entry.session == s
-	})
-	if n == 0 {
-		return nil
-	}
-	return t.store.dedup.At(dedupRef(n))
-}
-
-func (t *Table) hashOfDedupEntry(n uint32) uint32 {
-	entry := t.store.dedup.At(dedupRef(n))
-	return dedupHash(entry.session, entry.request)
-}
-
-func dedupHash(s *session, request uint64) uint32 {
-	return hashindex.HashSequential(request, uint64(s.id))
+// evictOldestEntry drops a session's oldest entry and raises the floor to its ID (HF-7.2).
+func (t *Table) evictOldestEntry(s *state.Session) {
+	oldest := t.state.Store.Dedup.At(s.Dedup.First)
+	t.state.Store.Touch(s.Header())
+	s.Floor = max(s.Floor, oldest.Request)
+	t.state.DropDedupEntry(s, oldest)
 }

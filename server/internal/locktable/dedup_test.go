@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"bytes"
@@ -6,6 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -13,9 +16,9 @@ import (
 func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 	const entries = 40
 	rng := rand.New(rand.NewPCG(7, 7))
-	table := NewWithTuning(lockcmd.Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: entries, RetainedSessions: 10})
+	table := locktable.NewWithTuning(lockcmd.Tuning{BatchWork: 1024, PassLimit: 64, DedupEntries: entries, RetainedSessions: 10})
 	table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: []lockcmd.Command{
-		&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day}, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day},
+		&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day}, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day},
 	}})
 	first := map[uint64]uint64{} // Raft index of each original result
 	var order []uint64           // cached IDs in completion order
@@ -65,7 +68,7 @@ func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 			}
 		}
 		if index%50 == 0 {
-			if err := table.CheckInvariants(); err != nil {
+			if err := invariant.Check(table); err != nil {
 				t.Fatalf("index %d: %v", index, err)
 			}
 		}
@@ -75,22 +78,22 @@ func TestDedupWithArbitraryRequestIDs(t *testing.T) {
 // A table restored in the middle of a purge must drop the same deduplication entries in each batch
 // as the original.
 func TestRestoredTablePurgesAtSameRate(t *testing.T) {
-	f := newFixture(5000)
+	f := tabletest.NewFixture(5000)
 	for n := range 5000 {
 		try := func() lockcmd.Command {
-			return &lockcmd.Acquire{Caller: f.caller(lockcmd.SessionID(n+1), day), Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}}
+			return &lockcmd.Acquire{Caller: f.Caller(lockcmd.SessionID(n+1), tabletest.Day), Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}}
 		}
-		f.apply([]lockcmd.Command{try(), try()})
+		f.Send([]lockcmd.Command{try(), try()})
 	}
-	f.index = 2 * day
+	f.LastIndex = 2 * tabletest.Day
 	for range 12 {
-		data := f.snapshotBytes()
-		restored, err := Restore(bytes.NewReader(data))
+		data := tabletest.SnapshotBytes(f.Table)
+		restored, err := locktable.Restore(bytes.NewReader(data))
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.apply(nil)
-		restored.Apply(lockcmd.Batch{Index: f.index, Stamp: lockcmd.Millis(f.index), Version: 1})
+		f.Send(nil)
+		restored.Apply(lockcmd.Batch{Index: f.LastIndex, Stamp: lockcmd.Millis(f.LastIndex), Version: 1})
 		if restored.Hash() != f.Hash() {
 			t.Fatal("restored table diverged")
 		}

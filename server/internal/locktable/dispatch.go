@@ -1,6 +1,9 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // keepAlive renews the session and lease that a command refers to, or begins a term. Apply calls it for the
 // whole batch before any deadline expires (HF-2.8).
@@ -10,13 +13,13 @@ func (t *Table) keepAlive(command lockcmd.Command) {
 		if c.Session != 0 {
 			t.extendIfAlive(c.Session, c.Principal)
 		} else if c.Nonce != "" {
-			t.extendByNonce(acquireNonce(c))
+			t.extendByNonce(state.AcquireNonce(c))
 		}
 	case *lockcmd.Cancel:
 		if c.Session != 0 {
 			t.extendIfAlive(c.Session, c.Principal)
 		} else {
-			t.extendByNonce(cancelNonce(c))
+			t.extendByNonce(state.CancelNonce(c))
 		}
 	case *lockcmd.Release:
 		t.extendCaller(&c.Caller, c.Namespace)
@@ -29,7 +32,7 @@ func (t *Table) keepAlive(command lockcmd.Command) {
 		}
 	case *lockcmd.OpenSession:
 		if c.Nonce != "" {
-			t.extendByNonce(openSessionNonce(c))
+			t.extendByNonce(state.OpenSessionNonce(c))
 		}
 	case *lockcmd.RenewSession:
 		t.extendIfAlive(c.Session, c.Principal)

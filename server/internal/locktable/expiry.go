@@ -1,6 +1,8 @@
 package locktable
 
 import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
@@ -9,79 +11,75 @@ import (
 // applied first, so they win over an expiry in the same batch (HF-2.8). Timers that exceed the batch's
 // steps fire in the next one, which is safe because an expiry may be late (HF-2.7).
 func (t *Table) advanceTime(stamp lockcmd.Millis, commands []lockcmd.Command) {
-	t.globals.time = max(t.globals.time, stamp)
-	t.allowed.expiryStart = t.meter.steps // for the review that lockcmd.BeginTerm may start
+	t.state.Globals.Time = max(t.state.Globals.Time, stamp)
+	t.allowed.expiryStart = t.state.Meter.Steps // for the review that lockcmd.BeginTerm may start
 	for _, c := range commands {
-		if c.MinVersion() <= t.batchVersion {
+		if c.MinVersion() <= t.state.BatchVersion {
 			t.keepAlive(c)
 		}
 	}
-	t.allowed.expiryStart = t.meter.steps
+	t.allowed.expiryStart = t.state.Meter.Steps
 	t.evictionsDone = t.evictEnded()
-	for t.hasDueTimer() && t.mayFireTimers() {
-		t.fireTimer(t.deadlines[0].timer)
+	for t.state.HasDueTimer() && t.mayFireTimers() {
+		t.fireTimer(t.state.Deadlines[0].Timer)
 	}
 	t.endGraceIfDue()
 }
 
-func (t *Table) hasDueTimer() bool {
-	return len(t.deadlines) > 0 && t.deadlines[0].at <= t.globals.time
-}
-
 // fireTimer applies one expiry and schedules its cleanup in the backlog.
-func (t *Table) fireTimer(d *timer) {
+func (t *Table) fireTimer(d *state.Timer) {
 	//exhaustive:enforce
-	switch d.kind {
-	case sessionTimer:
-		s := t.sessions[lockcmd.SessionID(d.id.Entry)]
-		if s.deadline != d.at { // renewed since the timer was set
-			t.deadlines.set(d, s.deadline)
+	switch d.Kind {
+	case state.SessionTimer:
+		s := t.state.Sessions[lockcmd.SessionID(d.ID.Entry)]
+		if s.Deadline != d.At { // renewed since the timer was set
+			t.state.Deadlines.Set(d, s.Deadline)
 			return
 		}
 		t.endSession(s, lockcmd.SessionTTLExpired, "")
-		t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id, session: s})
-	case leaseTimer, maxHoldTimer:
-		t.deadlines.remove(d)
-		t.meter.add(entitySteps)
-		switch g := t.grant(lockcmd.GrantID(d.id.Entry)); {
-		case t.isV0() && g.isEnding():
-		case !g.session().alive(): // Restore would set the timer again unless the grant itself is ending
-			t.setEnding(g, g.session().ended, g.session().detail)
-		case d.kind == leaseTimer:
+		t.state.EnqueueBacklog(s.NS, &state.BacklogItem{Kind: state.ItemEndSession, SessionID: s.ID, Session: s})
+	case state.LeaseTimer, state.MaxHoldTimer:
+		t.state.Deadlines.Remove(d)
+		t.state.Meter.Add(state.EntitySteps)
+		switch g := t.state.Grant(lockcmd.GrantID(d.ID.Entry)); {
+		case t.state.IsV0() && g.IsEnding():
+		case !g.Session().Alive(): // Restore would set the timer again unless the grant itself is ending
+			t.setEnding(g, g.Session().Ended, g.Session().Detail)
+		case d.Kind == state.LeaseTimer:
 			t.scheduleEnd(g, lockcmd.LeaseExpired, "")
-		case d.at == g.maxHoldEnd():
+		case d.At == g.MaxHoldEnd():
 			t.scheduleEnd(g, lockcmd.MaxHoldExpired, "")
 		default:
-			t.scheduleEnd(g, lockcmd.RevokedByOperator, g.notice.Reason)
+			t.scheduleEnd(g, lockcmd.RevokedByOperator, g.Notice.Reason)
 		}
-	case tombstoneTimer:
-		t.deadlines.remove(d)
-		ts := t.tombstones[lockcmd.GrantID(d.id.Entry)]
-		t.store.touch(ts.header())
-		ts.expired = true
-		t.enqueueBacklog(ts.ns, &backlogItem{kind: itemEndTombstone, grant: ts.grant, tombstone: ts})
-	case waitTimer:
-		r := d.request
+	case state.TombstoneTimer:
+		t.state.Deadlines.Remove(d)
+		ts := t.state.Tombstones[lockcmd.GrantID(d.ID.Entry)]
+		t.state.Store.Touch(ts.Header())
+		ts.Expired = true
+		t.state.EnqueueBacklog(ts.NS, &state.BacklogItem{Kind: state.ItemEndTombstone, Grant: ts.Grant, Tombstone: ts})
+	case state.WaitTimer:
+		r := d.Request
 		t.expireWait(r)
-		t.enqueueBacklog(r.ns, &backlogItem{kind: itemEndWait, arrival: r.arrival, request: r})
+		t.state.EnqueueBacklog(r.NS, &state.BacklogItem{Kind: state.ItemEndWait, Arrival: r.Arrival, Request: r})
 	}
 }
 
 // scheduleEnd marks a grant as ending and schedules its removal in the backlog.
-func (t *Table) scheduleEnd(g *grant, reason lockcmd.EndReason, detail string) {
+func (t *Table) scheduleEnd(g *state.Grant, reason lockcmd.EndReason, detail string) {
 	t.setEnding(g, reason, detail)
-	t.enqueueBacklog(g.session().ns, &backlogItem{kind: itemEndGrant, grant: g.id})
+	t.state.EnqueueBacklog(g.Session().NS, &state.BacklogItem{Kind: state.ItemEndGrant, Grant: g.ID})
 }
 
 func (t *Table) extendIfAlive(id lockcmd.SessionID, principal string) {
-	if s := t.session(id); s != nil && s.alive() && s.principal == principal {
+	if s := t.state.Session(id); s != nil && s.Alive() && s.Principal == principal {
 		t.extendSession(s)
 	}
 }
 
 // extendCaller renews the caller's session if it is in the expected namespace.
 func (t *Table) extendCaller(c *lockcmd.Caller, namespace string) {
-	if t.session(c.Session).inNamespace(namespace) {
+	if t.state.Session(c.Session).InNamespace(namespace) {
 		t.extendIfAlive(c.Session, c.Principal)
 	}
 }
@@ -89,21 +87,21 @@ func (t *Table) extendCaller(c *lockcmd.Caller, namespace string) {
 // renewBeforeExpiry extends a lease before the batch's timers fire, provided that the Renew is
 // authorized and is not a retry.
 func (t *Table) renewBeforeExpiry(c *lockcmd.Renew) {
-	s := t.session(c.Session)
-	if !s.inNamespace(c.Namespace) || !s.alive() || s.principal != c.Principal {
+	s := t.state.Session(c.Session)
+	if !s.InNamespace(c.Namespace) || !s.Alive() || s.Principal != c.Principal {
 		return
 	}
 	if id := c.Request; id != 0 {
-		if id <= max(s.floor, c.Acked) || t.findDedupEntry(s, id) != nil || s.waitsByID[id] != nil {
+		if id <= max(s.Floor, c.Acked) || t.state.FindDedupEntry(s, id) != nil || s.WaitsByID[id] != nil {
 			return
 		}
 	}
-	g := t.liveGrant(s, c.Grant)
+	g := t.state.LiveGrant(s, c.Grant)
 	if g == nil || (c.Lease != 0 || c.MinHold != 0) && !t.mayCheckRenewals() {
 		return
 	}
-	denied := firstDenied(t.accessOf(c.Sender()), policy.Lock, s.namespace, g.claimsToAuthorize(c))
-	if denied == "" && t.changeViolation(g, c.Lease, c.MinHold) == nil {
+	denied := admit.FirstDenied(t.state.AccessOf(c.Sender()), policy.Lock, s.Namespace, admit.ClaimsToAuthorize(g, c))
+	if denied == "" && admit.Durations(t.state, g, c.Lease, c.MinHold) == nil {
 		t.renewLease(g, c.Lease)
 	}
 }
@@ -112,13 +110,13 @@ func (t *Table) renewBeforeExpiry(c *lockcmd.Renew) {
 // nothing depends on time advancing.
 func (t *Table) NextDeadline() (at lockcmd.Millis, ok bool) {
 	switch {
-	case t.inGrace() && (len(t.deadlines) == 0 || t.globals.graceEnd < t.deadlines[0].at):
-		return t.globals.graceEnd, true
-	case len(t.deadlines) > 0:
-		return t.deadlines[0].at, true
-	case t.globals.memoryFull, t.mayRunOutOfBytes() && t.endedSessions.len()+t.cancelledNonces.len() > 0:
+	case t.state.InGrace() && (len(t.state.Deadlines) == 0 || t.state.Globals.GraceEnd < t.state.Deadlines[0].At):
+		return t.state.Globals.GraceEnd, true
+	case len(t.state.Deadlines) > 0:
+		return t.state.Deadlines[0].At, true
+	case t.state.Globals.MemoryFull, admit.MayRunOutOfBytes(t.state) && t.state.EndedSessions.Len()+t.state.CancelledNonces.Len() > 0:
 		// Time must advance so that ended sessions are evicted.
-		return t.globals.time + endedSessionRetention, true
+		return t.state.Globals.Time + endedSessionRetention, true
 	}
 	return 0, false
 }
@@ -126,12 +124,12 @@ func (t *Table) NextDeadline() (at lockcmd.Millis, ok bool) {
 // refreshFirstTimer reschedules renewed sessions at the top of the timer heap, which keeps
 // NextDeadline accurate.
 func (t *Table) refreshFirstTimer() {
-	for len(t.deadlines) > 0 && t.deadlines[0].kind == sessionTimer {
-		d := t.deadlines[0].timer
-		s := t.sessions[lockcmd.SessionID(d.id.Entry)]
-		if s.deadline == d.at {
+	for len(t.state.Deadlines) > 0 && t.state.Deadlines[0].Kind == state.SessionTimer {
+		d := t.state.Deadlines[0].Timer
+		s := t.state.Sessions[lockcmd.SessionID(d.ID.Entry)]
+		if s.Deadline == d.At {
 			return
 		}
-		t.deadlines.set(d, s.deadline)
+		t.state.Deadlines.Set(d, s.Deadline)
 	}
 }

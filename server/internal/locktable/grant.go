@@ -2,298 +2,136 @@ package locktable
 
 import (
 	"cmp"
-	"iter"
+	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-// modeOn returns the grant's named or implied mode on a name, or None.
-func (g *grant) modeOn(name string) lockcmd.Mode {
-	t := g.table()
-	t.meter.visit(lookupSteps)
-	if g.holdsByName != nil {
-		if n := g.holdsByName[name]; n != 0 {
-			return t.holds.At(n).mode
-		}
-		return lockcmd.None
-	}
-	for n := g.holds; n != 0; n = t.holds.At(n).next { // at most maxUnindexedHolds
-		if h := t.holds.At(n); t.lockOf(h).name == name {
-			return h.mode
-		}
-	}
-	return lockcmd.None
-}
-
-func (g *grant) table() *Table { return g.session().ns.t }
-
-// eachHold yields the grant's holds in name order. The current hold may be dropped during the
-// iteration.
-func (g *grant) eachHold() iter.Seq[*hold] {
-	return func(yield func(*hold) bool) {
-		t := g.table()
-		for n := g.holds; n != 0; {
-			h := t.holds.At(n)
-			n = h.next
-			t.meter.visit(1)
-			if !yield(h) {
-				return
-			}
-		}
-	}
-}
-
-// namedClaims appends the claims that were requested explicitly, in name order. It omits the
-// intention locks that they imply on ancestors.
-func (g *grant) namedClaims(to []lockcmd.Claim) []lockcmd.Claim {
-	t := g.table()
-	for n := g.holds; n != 0; {
-		h := t.holds.At(n)
-		t.meter.visit(1)
-		if h.named != lockcmd.None {
-			to = append(to, t.lockOf(h).claimOf(g, h.named))
-		}
-		n = h.next
-	}
-	return to
-}
-
-// grantSpec holds the arguments of newGrant. Its options and parents are stored without copying.
-type grantSpec struct {
-	lockcmd.GrantOptions
-	nesting
-	owner    *owner
-	named    []lockcmd.Claim
-	expanded []lockcmd.Claim
-	locks    []*lock // parallel to expanded; nil where the lock does not exist yet
-	arrival  lockcmd.Index
-
-	inherited operatorDeadline
-}
-
 // newGrant creates a grant with the next fencing token (HF-5.1). The caller has checked the grant
 // rule.
-func (t *Table) newGrant(spec *grantSpec) *grant {
-	g := t.store.newGrant()
-	g.id, g.depth, g.grantedAt = lockcmd.GrantID(t.nextToken()), 1, t.globals.time
-	g.owner, g.grantExtras = spec.owner, &noExtras
+func (t *Table) newGrant(spec *admit.GrantSpec) *state.Grant {
+	g := t.state.Store.NewGrant()
+	g.ID, g.Depth, g.GrantedAt = lockcmd.GrantID(t.state.NextToken()), 1, t.state.Globals.Time
+	g.Owner, g.GrantExtras = spec.Owner, &state.NoExtras
 	if spec.GrantOptions != (lockcmd.GrantOptions{}) {
-		g.mutableExtras().GrantOptions = spec.GrantOptions
+		g.MutableExtras().GrantOptions = spec.GrantOptions
 	}
 	if spec.Lease > 0 {
-		g.mutableExtras().leaseEnd = t.globals.time + spec.Lease
+		g.MutableExtras().LeaseEnd = t.state.Globals.Time + spec.Lease
 	}
-	if d := t.deadlineOf(spec); d.due() != 0 {
-		g.mutableExtras().operatorDeadline = d
+	if d := admit.DeadlineOf(t.state, spec); d.Due() != 0 {
+		g.MutableExtras().OperatorDeadline = d
 	}
-	if spec.parents != nil {
-		t.nest(g, spec.nesting, spec.expanded)
+	if spec.Parents != nil {
+		t.nest(g, spec.Nesting, spec.Expanded)
 	}
-	if g.MayLeaveTombstone() && !t.isV0() {
-		g.reserved = delayedClaimSize * int64(len(spec.expanded))
+	if g.MayLeaveTombstone() && !t.state.IsV0() {
+		g.Reserved = state.DelayedClaimSize * int64(len(spec.Expanded))
 	}
-	t.attachGrant(g, spec.named, spec.expanded, spec.locks)
-	t.store.register(g.header())
+	t.state.AttachGrant(g, spec.Named, spec.Expanded, spec.Locks)
+	t.state.Store.Register(g.Header())
 	return g
 }
 
-// attachGrant builds the derived state of a grant: its index entries, holds and timers. The
-// arguments are as in grantSpec.
-func (t *Table) attachGrant(g *grant, named, expanded []lockcmd.Claim, locks []*lock) {
-	t.grantIndex.Add(grantHash(g.id), g.slot)
-	t.grantCount++
-	s := g.session()
-	s.ns.grants++
-	if s.grants.Len == 0 {
-		s.ns.holding.PushBack(s)
-	}
-	s.tenant.charge(lockcmd.Usage{Grants: 1, Bytes: g.bytes() + claimBytes(expanded)})
-	t.memory.Reserved += g.reserved
-	s.grants.PushBack(grantRef(g.slot), &g.links, t.grantLinks(s.grants.Last))
-	g.owner.addGrant(g, len(expanded))
-	g.owner.updateBranching()
-	if len(expanded) > maxUnindexedHolds {
-		g.mutableExtras().holdsByName = make(map[string]holdRef, len(expanded))
-	}
-	end := &g.holds
-	for i, c := range expanded {
-		claimed := lockcmd.None
-		if len(named) > 0 && named[0].Name == c.Name {
-			claimed, named = named[0].Mode, named[1:]
-		}
-		l := locks[i]
-		if l == nil {
-			l = s.ns.newLock(c.Name)
-		}
-		n, h := t.holds.Alloc()
-		h.grant, h.named = grantRef(g.slot), claimed
-		t.addHold(n, h, g.owner, l, c.Mode)
-		if c.TakesPermits() {
-			l.ensureSemaphore(c.Permits).addHolder(g, c.Take)
-		}
-		if g.holdsByName != nil {
-			g.holdsByName[l.name] = n
-		}
-		*end, end = n, &h.next
-	}
-	t.indexGrant(g)
-	if g.ending == lockcmd.NotEnded {
-		t.setTimers(g)
-	}
-	if g.Declaration != nil {
-		g.joinJob()
-	} else if len(g.owner.requests) > 0 {
-		s.ns.markChanged(false)
-	}
-}
-
-func (t *Table) grantLinks(n grantRef) *list.ChainLinks[grantRef] { return &t.store.grants.At(n).links }
-
-// setTimers schedules the grant's lease and max-hold deadlines, if it has any.
-func (t *Table) setTimers(g *grant) {
-	if g.leaseEnd == 0 && g.finalDeadline() == 0 {
-		return
-	}
-	if g.timers == nil {
-		id := lockcmd.Index{Entry: uint64(g.id)}
-		g.timers = &[2]timer{{kind: leaseTimer, id: id}, {kind: maxHoldTimer, id: id}}
-	}
-	if g.leaseEnd > 0 {
-		t.deadlines.set(&g.timers[0], g.leaseEnd)
-	}
-	if g.finalDeadline() > 0 {
-		t.deadlines.set(&g.timers[1], g.finalDeadline())
-	}
-}
-
-func (t *Table) stopTimers(g *grant) {
-	if g.timers != nil {
-		t.deadlines.remove(&g.timers[0])
-		t.deadlines.remove(&g.timers[1])
-	}
-}
-
 // renewLease extends a lease by the given duration, or by its own if that is 0.
-func (t *Table) renewLease(g *grant, lease lockcmd.Millis) {
-	if end := t.globals.time + cmp.Or(lease, g.Lease); g.Lease > 0 && end > g.leaseEnd {
-		t.store.touch(g.header())
-		g.leaseEnd = end
-		t.setTimers(g)
+func (t *Table) renewLease(g *state.Grant, lease lockcmd.Millis) {
+	if end := t.state.Globals.Time + cmp.Or(lease, g.Lease); g.Lease > 0 && end > g.LeaseEnd {
+		t.state.Store.Touch(g.Header())
+		g.LeaseEnd = end
+		t.state.SetTimers(g)
 	}
 }
 
 // noteRenewal records the current entry as the only one that shortenLease may refer to.
-func (t *Table) noteRenewal(g *grant) {
-	if g.Lease > 0 && t.batchVersion >= lockcmd.Version3 {
-		t.store.touch(g.header())
-		g.renewedIn = t.at.Entry
+func (t *Table) noteRenewal(g *state.Grant) {
+	if g.Lease > 0 && t.state.BatchVersion >= lockcmd.Version3 {
+		t.state.Store.Touch(g.Header())
+		g.RenewedIn = t.state.At.Entry
 	}
 }
 
 // shortenLease lets a lease end after its duration, unless it has been renewed since the given entry (HF-28.3).
 // Comparing deadlines would not do: a later renewal may leave the deadline alone, or restore it.
-func (t *Table) shortenLease(g *grant, after uint64) {
-	if end := t.globals.time + g.Lease; g.renewedIn == after && end < g.leaseEnd {
-		t.store.touch(g.header())
-		g.leaseEnd = end
-		t.setTimers(g)
+func (t *Table) shortenLease(g *state.Grant, after uint64) {
+	if end := t.state.Globals.Time + g.Lease; g.RenewedIn == after && end < g.LeaseEnd {
+		t.state.Store.Touch(g.Header())
+		g.LeaseEnd = end
+		t.state.SetTimers(g)
 	}
 }
 
-// setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See isEnding.
-func (t *Table) setEnding(g *grant, reason lockcmd.EndReason, detail string) {
-	t.store.touch(g.header())
-	t.unindexGrant(g)
-	g.ending = reason
-	t.indexGrant(g)
-	g.setDetail(detail)
-	t.stopTimers(g)
-	if r := g.pendingConvert; r != nil && r.isQueued() {
+// setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See IsEnding.
+func (t *Table) setEnding(g *state.Grant, reason lockcmd.EndReason, detail string) {
+	t.state.Store.Touch(g.Header())
+	t.state.UnindexGrant(g)
+	g.Ending = reason
+	t.state.IndexGrant(g)
+	g.SetDetail(detail)
+	t.state.StopTimers(g)
+	if r := g.PendingConvert; r != nil && r.IsQueued() {
 		t.abortWait(r, lockcmd.Cancelled, reason, detail)
 	}
-	for h := range g.eachHold() {
-		t.setHold(h, h.mode, true)
-	}
-}
-
-// setDetail stores the operator's reason for a revocation.
-func (g *grant) setDetail(detail string) {
-	if detail != g.detail {
-		g.session().tenant.chargeBytes(int64(len(detail) - len(g.detail)))
-		g.mutableExtras().detail = detail
+	for h := range g.EachHold() {
+		t.state.SetHold(h, h.Mode, true)
 	}
 }
 
 // endGrant removes a grant from its locks and leaves a tombstone if a lock delay or minimum hold
 // applies. It may free g, so the caller must not use g afterwards.
-func (t *Table) endGrant(g *grant, reason lockcmd.EndReason, detail string) {
+func (t *Table) endGrant(g *state.Grant, reason lockcmd.EndReason, detail string) {
 	t.endGrantWithInfo(g, t.grantInfo(g), reason, detail)
 }
 
 // endGrantWithInfo is endGrant for callers that already have the lockcmd.GrantInfo.
-func (t *Table) endGrantWithInfo(g *grant, info lockcmd.GrantInfo, reason lockcmd.EndReason, detail string) {
-	if r := g.pendingConvert; r != nil {
-		if r.isQueued() {
+func (t *Table) endGrantWithInfo(g *state.Grant, info lockcmd.GrantInfo, reason lockcmd.EndReason, detail string) {
+	if r := g.PendingConvert; r != nil {
+		if r.IsQueued() {
 			t.abortWait(r, lockcmd.Cancelled, reason, detail)
 		}
-		if r.abortOutcome == lockcmd.Cancelled {
+		if r.AbortOutcome == lockcmd.Cancelled {
 			t.finishAborted(r)
 		}
 	}
-	t.store.touch(g.header())
-	s := g.session()
+	t.state.Store.Touch(g.Header())
+	s := g.Session()
 	info.Deadlines = lockcmd.Deadlines{}
-	g.ended = reason
-	g.setDetail(detail)
-	t.reserve(g, -g.reserved)
-	t.stopTimers(g)
-	t.grantIndex.Remove(grantHash(g.id), g.slot)
-	t.grantCount--
-	s.ns.grants--
-	s.tenant.charge(lockcmd.Usage{Grants: -1})
-	s.grants.Remove(&g.links, t.grantLinks(g.links.Prev), t.grantLinks(g.links.Next))
-	if s.grants.Len == 0 {
-		s.ns.holding.Remove(s)
+	g.Ended = reason
+	g.SetDetail(detail)
+	t.state.Reserve(g, -g.Reserved)
+	t.state.StopTimers(g)
+	t.state.GrantIndex.Remove(state.GrantHash(g.ID), g.Slot)
+	t.state.GrantCount--
+	s.NS.Grants--
+	s.Tenant.Charge(lockcmd.Usage{Grants: -1})
+	s.Grants.Remove(&g.Links, t.state.GrantLinks(g.Links.Prev), t.state.GrantLinks(g.Links.Next))
+	if s.Grants.Len == 0 {
+		s.NS.Holding.Remove(s)
 	}
-	if delay := g.blockedAfter(reason); delay > 0 {
+	if delay := g.BlockedAfter(reason); delay > 0 {
 		t.addTombstone(g, delay)
 	}
 	blocking := t.blockingOfEnding(g, info.Claims)
-	t.unindexGrant(g)
+	t.state.UnindexGrant(g)
 	if g.Declaration != nil {
-		g.leaveJob()
+		g.LeaveJob()
 	}
-	t.dropHolds(g)
+	t.state.DropHolds(g)
 	t.emit(lockcmd.Event{
-		Kind: lockcmd.EventGrantEnded, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: g.owner.key,
+		Kind: lockcmd.EventGrantEnded, Namespace: s.Namespace, Principal: s.Principal, Session: s.ID, Owner: g.Owner.Key,
 		Claims: info.Claims, Grant: info, Ended: reason, Detail: detail,
-		SessionMetadata: s.metadata, Metadata: g.Metadata, Held: t.globals.time - g.grantedAt, Blocking: blocking,
+		SessionMetadata: s.Metadata, Metadata: g.Metadata, Held: t.state.Globals.Time - g.GrantedAt, Blocking: blocking,
 	})
-	t.freeIfUnreferenced(g)
+	t.state.FreeIfUnreferenced(g)
 	t.endImplicit(s, reason, detail)
 }
 
-// freeIfUnreferenced frees an ended grant once no deduplication entry refers to it.
-func (t *Table) freeIfUnreferenced(g *grant) {
-	if g.ended != lockcmd.NotEnded && g.refs == 0 {
-		g.session().tenant.chargeBytes(-g.bytes())
-		t.store.dropGrant(g)
-	}
-}
-
-// info describes the grant with its current deadlines.
-func (g *grant) info(named []lockcmd.Claim) lockcmd.GrantInfo {
-	return lockcmd.GrantInfo{
-		ID: g.id, Token: g.token(), Claims: named, Depth: g.depth, Parents: g.entered, Notice: g.notice,
-		Deadlines: lockcmd.Deadlines{Session: g.session().deadline, Lease: g.leaseEnd, MaxHold: g.maxHoldEnd()},
-	}
-}
-
 // grantInfo describes a grant for a result or event. It writes to the table, so views must use
-// grant.info instead.
-func (t *Table) grantInfo(g *grant) lockcmd.GrantInfo { return g.info(t.allocClaims(g.namedClaims)) }
+// Grant.Info instead.
+func (t *Table) grantInfo(g *state.Grant) lockcmd.GrantInfo {
+	return g.Info(t.allocClaims(g.NamedClaims))
+}
 
 // allocClaims calls the given function to append claims to a shared buffer, the arena, and returns
 // the appended claims. Arena memory is never reused, so consumers may retain the slice.
@@ -308,16 +146,78 @@ func (t *Table) allocClaims(claims func(buf []lockcmd.Claim) []lockcmd.Claim) []
 
 const claimArenaSize = 256 // in claims; a grant has at most 64 named claims
 
-// grant returns the grant with the given ID, or nil if it does not exist or has ended.
-func (t *Table) grant(id lockcmd.GrantID) *grant {
-	if id == 0 {
-		return nil
+// nest records the parents of a new grant. It inherits the token of an entered one that covers the claims.
+func (t *Table) nest(g *state.Grant, n state.Nesting, claims []lockcmd.Claim) {
+	g.MutableExtras().Nesting = n
+	for parent := range t.state.LiveGrants(n.Entered) {
+		if parent.Covers(claims) {
+			g.NewToken = max(g.NewToken, parent.Token())
+			g.MinHold = 0 // a re-entry ignores it (HF-28.1)
+		}
 	}
-	n := t.grantIndex.Find(grantHash(id), func(n uint32) bool { return t.store.grants.At(grantRef(n)).id == id })
-	if n == 0 {
-		return nil
-	}
-	return t.store.grants.At(grantRef(n))
 }
 
-func grantHash(id lockcmd.GrantID) uint32 { return hashindex.HashSequential(uint64(id), 0) }
+// addTombstone blocks the claims of a grant that has ended, for its lock delay or the rest of its
+// minimum hold (HF-4.11, HF-28.1).
+func (t *Table) addTombstone(g *state.Grant, delay lockcmd.Millis) {
+	s := g.Session()
+	ts := &state.Tombstone{Grant: g.ID, Namespace: s.Namespace, Principal: s.Principal, Deadline: t.state.Globals.Time + delay}
+	ts.MinHold = g.Ended != lockcmd.RevokedByOperator && delay == g.MinHoldLeft()
+	ts.Imposed = s.IsEvicted()
+	ts.MinHoldOnly = ts.MinHold && !ts.Imposed && (g.LockDelay == 0 || !g.Ended.Unclean())
+	if t.state.IsV0() {
+		ts.MinHold, ts.Imposed, ts.MinHoldOnly = delay == g.MinHoldLeft(), false, false
+	}
+	for held := range g.EachHold() {
+		ts.Claims = append(ts.Claims, t.state.LockOf(held).ClaimOf(g, held.Mode))
+	}
+	t.state.AttachTombstone(ts)
+	t.state.Store.Add(ts)
+}
+
+// clearTombstone removes a tombstone on behalf of an operator (HF-28.4).
+func (t *Table) clearTombstone(c *lockcmd.ClearTombstone) {
+	ts, allowed := admit.TombstoneToClear(t.state, c, t.state.AccessOf(c.Sender()))
+	switch {
+	case !t.require(admit.Access(allowed)):
+	case ts == nil:
+		t.reject(lockcmd.NoSuchTombstone)
+	default:
+		t.succeed()
+		t.state.Deadlines.Remove(&ts.Timer)
+		t.state.DropTombstone(ts)
+		t.grantWaitersOrDefer(ts.NS)
+	}
+}
+
+// Minimum hold (HF-28.1).
+//
+// A grant that ends before its minimum hold leaves the same tombstone as a lock delay. For example,
+// with a minimum hold of 60 s and a lock delay of 10 s:
+//
+//	released after 1 s    blocked until 60 s
+//	expired after 55 s    blocked until 65 s
+//	released after 70 s   no tombstone
+//	revoked after 1 s     blocked until 11 s
+
+// wakeForMinHolds wakes the children of a grant that was upgraded, which may now pass a minimum hold.
+func (t *Table) wakeForMinHolds(g *state.Grant) {
+	if len(t.state.Tombstones) == 0 {
+		return
+	}
+	ns := g.Session().NS
+	ns.WokenRequests = slices.AppendSeq(ns.WokenRequests, ns.ChildrenOf(g.ID))
+}
+
+// changeDurations applies the options of a renewal (HF-28.3).
+func (t *Table) changeDurations(g *state.Grant, c *lockcmd.Renew) {
+	if c.Lease > 0 && g.Lease > 0 {
+		t.state.Store.Touch(g.Header())
+		g.Lease = c.Lease
+	}
+	if c.MinHold > 0 {
+		t.state.Reserve(g, g.MissingReservation())
+		t.state.Store.Touch(g.Header())
+		g.MutableExtras().MinHold = t.state.Globals.Time - g.GrantedAt + c.MinHold
+	}
+}

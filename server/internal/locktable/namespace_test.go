@@ -1,14 +1,16 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 func TestEmptyNamespacesAreRemoved(t *testing.T) {
-	table := New()
+	table := locktable.New()
 	index, now := uint64(0), lockcmd.Millis(0)
 	apply := func(c lockcmd.Command) lockcmd.Result {
 		index++
@@ -23,15 +25,15 @@ func TestEmptyNamespacesAreRemoved(t *testing.T) {
 	}
 	now += 100_000 // the sessions expire and leave tombstones
 	apply(&lockcmd.Bootstrap{})
-	if got := len(table.namespaces); got != 100 {
+	if got := len(locktable.StateOf(table).Namespaces); got != 100 {
 		t.Fatalf("got %d namespaces, want 100 while their sessions are retained", got)
 	}
-	now += endedSessionRetention + 100_000
+	now += locktable.EndedSessionRetention + 100_000
 	apply(&lockcmd.Bootstrap{})
-	if got := len(table.namespaces); got != 0 {
+	if got := len(locktable.StateOf(table).Namespaces); got != 0 {
 		t.Errorf("%d empty namespaces remain", got)
 	}
-	if err := table.CheckInvariants(); err != nil {
+	if err := invariant.Check(table); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,9 +1,10 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -19,7 +20,7 @@ type orderedJob struct {
 func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []lockcmd.Claim) (worst, total int) {
 	t.Helper()
 	const sessions = 16
-	f, waiting := newFixture(sessions), map[string]*orderedJob{}
+	f, waiting := tabletest.NewFixture(sessions), map[string]*orderedJob{}
 	var runnable []*orderedJob
 	for i := range n {
 		runnable = append(runnable, &orderedJob{id: i, claims: claimsOf(i)})
@@ -31,9 +32,9 @@ func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []lockcmd.Claim)
 		j.held, runnable = append(j.held, lockcmd.GrantRef{Grant: id}), append(runnable, j)
 	}
 	apply := func(c lockcmd.Command) lockcmd.Result {
-		effects := f.apply([]lockcmd.Command{c})
+		effects := f.Send([]lockcmd.Command{c})
 		result := effects.Results[0]
-		for ; ; effects = f.apply(nil) {
+		for ; ; effects = f.Send(nil) {
 			worst, total = max(worst, effects.Steps), total+effects.Steps
 			for _, e := range effects.Events {
 				if j := waiting[e.Owner]; j != nil && e.Kind == lockcmd.EventOutcome {
@@ -55,7 +56,7 @@ func runOrderedJobs(t *testing.T, n int, claimsOf func(job int) []lockcmd.Claim)
 			}
 			continue
 		}
-		a := &lockcmd.Acquire{Caller: caller, Owner: fmt.Sprint(j.id, "-", len(j.held)), Claims: []lockcmd.Claim{j.claims[len(j.held)]}, Enclosing: j.held, WaitLimit: day}
+		a := &lockcmd.Acquire{Caller: caller, Owner: fmt.Sprint(j.id, "-", len(j.held)), Claims: []lockcmd.Claim{j.claims[len(j.held)]}, Enclosing: j.held, WaitLimit: tabletest.Day}
 		if r := apply(a); r.Outcome == lockcmd.Queued {
 			waiting[a.Owner] = j
 		} else {

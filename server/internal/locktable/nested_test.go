@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -7,7 +7,9 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // block models a scope of a program: it acquires a lock, runs its children concurrently, waits for
@@ -47,7 +49,7 @@ func (b *block) parents() (refs []lockcmd.GrantRef) {
 
 // program runs blocks against a table in a random interleaving.
 type program struct {
-	*fixture
+	*tabletest.Fixture
 	rng      *rand.Rand
 	runnable []*block
 	byOwner  map[string]*block
@@ -72,11 +74,11 @@ func (p *program) step() {
 		owner := strconv.Itoa(len(p.byOwner))
 		p.byOwner[owner] = b
 		command = &lockcmd.Acquire{
-			Caller: lockcmd.Caller{Session: 1}, Owner: owner, Claims: []lockcmd.Claim{b.claim}, WaitLimit: day,
+			Caller: lockcmd.Caller{Session: 1}, Owner: owner, Claims: []lockcmd.Claim{b.claim}, WaitLimit: tabletest.Day,
 			Priority: int32(p.rng.IntN(5) / 4), Parents: b.parents(),
 		}
 	}
-	for _, e := range p.apply([]lockcmd.Command{command}).Events {
+	for _, e := range p.Send([]lockcmd.Command{command}).Events {
 		switch b := p.byOwner[e.Owner]; {
 		case e.Kind == lockcmd.EventGranted || e.Outcome == lockcmd.Granted:
 			b.grant = e.Grant.ID
@@ -99,14 +101,14 @@ func TestNestedProgramsFinish(t *testing.T) {
 	victims := 0
 	for seed := range uint64(2000) {
 		ordered := seed%4 != 0
-		p := &program{fixture: newFixture(1), rng: rand.New(rand.NewPCG(seed, 0)), byOwner: map[string]*block{}}
+		p := &program{Fixture: tabletest.NewFixture(1), rng: rand.New(rand.NewPCG(seed, 0)), byOwner: map[string]*block{}}
 		for range 5 {
 			p.runnable = append(p.runnable, randomBlock(p.rng, nil, 4, ordered))
 		}
 		for len(p.runnable) > 0 {
 			p.step()
 		}
-		if remaining := p.String(); remaining != "" {
+		if remaining := view.DumpLocks(p.Fixture.Table); remaining != "" {
 			t.Fatalf("seed %d: undetected deadlock:\n%s", seed, remaining)
 		}
 		if ordered && p.victims > 0 {
@@ -126,17 +128,17 @@ func BenchmarkApplySiblings(b *testing.B) {
 	for _, name := range []string{"other", "job/x", "job"} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				f := newFixture(2)
-				f.mustApply(b, f.acquireX(1, "", "job"), lockcmd.Granted)
-				f.mustApply(b, f.acquireX(2, "", "job"), lockcmd.Queued)
+				f := tabletest.NewFixture(2)
+				f.MustApply(b, f.AcquireX(1, "", "job"), lockcmd.Granted)
+				f.MustApply(b, f.AcquireX(2, "", "job"), lockcmd.Queued)
 				for i := range tasks {
-					f.apply([]lockcmd.Command{&lockcmd.Acquire{
-						Caller: lockcmd.Caller{Session: 1}, Owner: fmt.Sprint(i), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: day,
+					f.Send([]lockcmd.Command{&lockcmd.Acquire{
+						Caller: lockcmd.Caller{Session: 1}, Owner: fmt.Sprint(i), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: tabletest.Day,
 						Parents: []lockcmd.GrantRef{{Grant: 1}},
 					}})
 				}
 				for i := range tasks {
-					f.mustApply(b, &lockcmd.Release{Caller: lockcmd.Caller{Session: 1}, Grant: lockcmd.GrantID(2 + i)}, lockcmd.Done)
+					f.MustApply(b, &lockcmd.Release{Caller: lockcmd.Caller{Session: 1}, Grant: lockcmd.GrantID(2 + i)}, lockcmd.Done)
 				}
 			}
 		})
@@ -146,18 +148,18 @@ func BenchmarkApplySiblings(b *testing.B) {
 // HF-12.1: step counts decide what a batch does, so a restore must not change them. It does change how the holds
 // of an owner that once had two grants are found.
 func TestEndingParentTakesEqualStepsAfterRestore(t *testing.T) {
-	f := newFixture(3)
-	other := f.mustApply(t, f.acquireX(1, "", "b"), lockcmd.Granted).Grant.ID
-	parent := f.mustApply(t, f.acquireX(1, "", "a"), lockcmd.Granted).Grant.ID
-	f.mustApply(t, &lockcmd.Release{Caller: f.caller(1, 0), Grant: other}, lockcmd.Done)
-	child := f.acquireX(2, "", "a")
+	f := tabletest.NewFixture(3)
+	other := f.MustApply(t, f.AcquireX(1, "", "b"), lockcmd.Granted).Grant.ID
+	parent := f.MustApply(t, f.AcquireX(1, "", "a"), lockcmd.Granted).Grant.ID
+	f.MustApply(t, &lockcmd.Release{Caller: f.Caller(1, 0), Grant: other}, lockcmd.Done)
+	child := f.AcquireX(2, "", "a")
 	child.Parents = []lockcmd.GrantRef{{Grant: parent, Session: 1}}
-	f.mustApply(t, child, lockcmd.Granted)
-	f.mustApply(t, f.acquireX(3, "", "a"), lockcmd.Queued)
-	f.mustApply(t, f.acquireIn(lockcmd.S, 1, "", "a/x"), lockcmd.Queued)
+	f.MustApply(t, child, lockcmd.Granted)
+	f.MustApply(t, f.AcquireX(3, "", "a"), lockcmd.Queued)
+	f.MustApply(t, f.AcquireIn(lockcmd.S, 1, "", "a/x"), lockcmd.Queued)
 
-	restored := f.restored(t)
-	batch := lockcmd.Batch{Index: f.index + 1, Commands: []lockcmd.Command{&lockcmd.RevokeGrant{Grant: parent}}}
+	restored := f.Restored(t)
+	batch := lockcmd.Batch{Index: f.LastIndex + 1, Commands: []lockcmd.Command{&lockcmd.RevokeGrant{Grant: parent}}}
 	if got, want := restored.Apply(batch).Steps, f.Apply(batch).Steps; got != want {
 		t.Errorf("the restored table took %d steps, want %d", got, want)
 	}

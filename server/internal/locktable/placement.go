@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
@@ -34,12 +35,12 @@ var drainNotice = &lockcmd.ReleaseNotice{ByOperator: true, ForMove: true}
 
 // Placement is short for AdmissionState().Placement.
 func (t *Table) Placement(namespace string) lockcmd.Placement {
-	return t.admission.Placement(namespace)
+	return t.state.Admission.Placement(namespace)
 }
 
 // Placements returns the placements that have been set, sorted by namespace.
 func (t *Table) Placements() (all []lockcmd.Placement) {
-	for _, namespace := range slices.Sorted(maps.Keys(t.placements)) {
+	for _, namespace := range slices.Sorted(maps.Keys(t.state.Placements)) {
 		all = append(all, t.Placement(namespace))
 	}
 	return all
@@ -47,7 +48,7 @@ func (t *Table) Placements() (all []lockcmd.Placement) {
 
 // DrainingPlacements returns the placements that are Draining or Revoking, sorted by namespace.
 func (t *Table) DrainingPlacements() (all []lockcmd.Placement) {
-	for _, namespace := range slices.Sorted(maps.Keys(t.draining)) {
+	for _, namespace := range slices.Sorted(maps.Keys(t.state.Draining)) {
 		all = append(all, t.Placement(namespace))
 	}
 	return all
@@ -55,41 +56,17 @@ func (t *Table) DrainingPlacements() (all []lockcmd.Placement) {
 
 // Remaining counts the grants of a namespace, including ending ones, and its tombstones.
 func (t *Table) Remaining(namespace string) (grants, tombstones int) {
-	if ns := t.namespaces[namespace]; ns != nil {
-		return ns.grants, mapOf(&ns.tombstones).Len()
+	if ns := t.state.Namespaces[namespace]; ns != nil {
+		return ns.Grants, ns.Tombstones.Len()
 	}
 	return 0, 0
-}
-
-// requireServed rejects a command that names a namespace which the cluster does not serve (HF-30.10). A
-// command for the sender's own retained session passes, so that it learns why that session ended.
-func (t *Table) requireServed(command lockcmd.Command) bool {
-	subject := command.Subject()
-	switch c := command.(type) { //nolint:gochecksumtype // the other commands have the namespace in their subject
-	case *lockcmd.OpenSession:
-		subject.Namespace = c.Namespace
-	case *lockcmd.Acquire:
-		if c.Session == 0 {
-			subject.Namespace = c.Namespace
-		}
-	}
-	if subject.Namespace == "" || t.admission.Serves(subject.Namespace) {
-		return true
-	}
-	principal, _ := command.Sender()
-	if s := t.sessions[subject.Session]; s.inNamespace(subject.Namespace) && s.principal == principal {
-		return true
-	}
-	t.reject(lockcmd.NotServed)
-	t.result.Namespace = subject.Namespace
-	return false
 }
 
 func (t *Table) setPlacement(c *lockcmd.SetPlacement) {
 	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
-	if t.isV0() {
+	if t.state.IsV0() {
 		t.setPlacementV0(c)
 		return
 	}
@@ -117,7 +94,7 @@ func (t *Table) setPlacement(c *lockcmd.SetPlacement) {
 		return
 	}
 	t.succeed()
-	t.globals.tokenCounter = max(c.TokenFloor, t.globals.tokenCounter)
+	t.state.Globals.TokenCounter = max(c.TokenFloor, t.state.Globals.TokenCounter)
 	if imported != nil {
 		t.replaceSettings(next.Namespace, imported.policy, imported.freezes)
 	}
@@ -147,7 +124,7 @@ func (t *Table) checkPlacement(p lockcmd.Placement, settings []byte) (imported *
 	case len(settings) > 0 && p.State >= lockcmd.Sealed:
 		err = errors.New("a namespace that is not served cannot import settings")
 	case len(settings) > 0:
-		imported, err = t.planImport(t.batchVersion, p.Namespace, settings)
+		imported, err = t.planImport(t.state.BatchVersion, p.Namespace, settings)
 	case p.State == lockcmd.Revoking: // The seal would be refused, after the holders had lost their locks.
 		_, err = t.CheckExport(p.Namespace, true)
 	case p.State == lockcmd.Sealed:
@@ -158,10 +135,10 @@ func (t *Table) checkPlacement(p lockcmd.Placement, settings []byte) (imported *
 
 // checkDrained fails if a client may trust a lock that an export would not protect (HF-30.6).
 func (t *Table) checkDrained(namespace string) error {
-	if ns := t.namespaces[namespace]; ns != nil && ns.grants > 0 {
-		return fmt.Errorf("grants remain: %d", ns.grants)
+	if ns := t.state.Namespaces[namespace]; ns != nil && ns.Grants > 0 {
+		return fmt.Errorf("grants remain: %d", ns.Grants)
 	}
-	if t.inGrace() {
+	if t.state.InGrace() {
 		return errors.New("the grace period of a recovery is running")
 	}
 	_, err := t.CheckExport(namespace, false)
@@ -169,61 +146,33 @@ func (t *Table) checkDrained(namespace string) error {
 }
 
 func (t *Table) storePlacement(next, previous lockcmd.Placement) {
-	p := &storedPlacement{Placement: next, arrivedAt: t.admission.ArrivedAt(next.Namespace)}
+	p := &state.StoredPlacement{Placement: next, ArrivedAt: t.state.Admission.ArrivedAt(next.Namespace)}
 	if previous.State >= lockcmd.Sealed && next.State < lockcmd.Sealed {
-		p.arrivedAt = t.at.Entry
+		p.ArrivedAt = t.state.At.Entry
 	}
 	t.replacePlacement(p)
 }
 
-func (t *Table) replacePlacement(p *storedPlacement) {
-	if old := t.placements[p.Namespace]; old != nil {
-		t.store.drop(old)
+func (t *Table) replacePlacement(p *state.StoredPlacement) {
+	if old := t.state.Placements[p.Namespace]; old != nil {
+		t.state.Store.Drop(old)
 	}
-	t.admission = t.admission.Clone()
-	t.admission.Placements = maps.Clone(t.admission.Placements)
-	t.addPlacement(p)
-}
-
-// addPlacement requires that t.admission has not been published yet.
-func (t *Table) addPlacement(p *storedPlacement) {
-	t.placements[p.Namespace] = p
-	t.admission.Placements[p.Namespace] = lockcmd.PlacementRecord{Placement: p.Placement, ArrivedAt: p.arrivedAt}
-	t.store.add(p)
-	delete(t.draining, p.Namespace)
-	if p.State == lockcmd.Draining || p.State == lockcmd.Revoking {
-		t.draining[p.Namespace] = p.State
-	}
-}
-
-// isDrained reports whether a move stops a request. A session with a grant is exempt until the revocation, because
-// it may need further locks, under any owner, before it can release those that it has (HF-30.4).
-func (t *Table) isDrained(s *session, parents []lockcmd.GrantID, declaration *lockcmd.Declaration) bool {
-	if state := t.draining[s.namespace]; state != lockcmd.Draining {
-		return state == lockcmd.Revoking
-	}
-	for range t.liveGrants(parents) {
-		return false
-	}
-	if declaration != nil {
-		if j := s.ns.declarations.byKey[jobKey{s.principal, declaration.ID}]; j != nil && len(j.grants) > 0 {
-			return false
-		}
-	}
-	return s.grants.Len == 0
+	t.state.Admission = t.state.Admission.Clone()
+	t.state.Admission.Placements = maps.Clone(t.state.Admission.Placements)
+	t.state.AddPlacement(p)
 }
 
 // requestReleases asks the holders of the oldest grants to release them, unless an operator already has.
 func (t *Table) requestReleases(namespace string, notice *lockcmd.ReleaseNotice) {
-	var grants []*grant
+	var grants []*state.Grant
 	for _, s := range t.liveSessionsIn(namespace) {
-		for g := range s.eachGrant() {
-			if !g.isEnding() && (g.notice == nil || !g.notice.ByOperator) {
+		for g := range s.EachGrant() {
+			if !g.IsEnding() && (g.Notice == nil || !g.Notice.ByOperator) {
 				grants = append(grants, g)
 			}
 		}
 	}
-	slices.SortFunc(grants, func(a, b *grant) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(grants, func(a, b *state.Grant) int { return cmp.Compare(a.ID, b.ID) })
 	for _, g := range grants[:min(len(grants), maxDrainNotices)] {
 		t.setNotice(g, notice)
 	}
@@ -233,31 +182,31 @@ func (t *Table) requestReleases(namespace string, notice *lockcmd.ReleaseNotice)
 // deadline, so the time until then is added to the lock delay (HF-30.5).
 func (t *Table) evictSessions(namespace string, onlyHolders bool) {
 	for _, s := range t.liveSessionsIn(namespace) {
-		if onlyHolders && s.grants.Len == 0 {
+		if onlyHolders && s.Grants.Len == 0 {
 			continue
 		}
-		for g := range s.eachGrant() {
-			if !g.isEnding() {
-				t.store.touch(g.header())
-				g.mutableExtras().LockDelay += max(0, lockcmd.EarlierDeadline(s.deadline, lockcmd.EarlierDeadline(g.leaseEnd, g.maxHoldEnd()))-t.globals.time)
+		for g := range s.EachGrant() {
+			if !g.IsEnding() {
+				t.state.Store.Touch(g.Header())
+				g.MutableExtras().LockDelay += max(0, lockcmd.EarlierDeadline(s.Deadline, lockcmd.EarlierDeadline(g.LeaseEnd, g.MaxHoldEnd()))-t.state.Globals.Time)
 			}
 		}
 		t.endSession(s, lockcmd.Moved, "")
-		t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id})
+		t.state.EnqueueBacklog(s.NS, &state.BacklogItem{Kind: state.ItemEndSession, SessionID: s.ID})
 	}
 }
 
 // liveSessionsIn returns the live sessions of a namespace in ID order.
-func (t *Table) liveSessionsIn(namespace string) (sessions []*session) {
-	ns := t.namespaces[namespace]
+func (t *Table) liveSessionsIn(namespace string) (sessions []*state.Session) {
+	ns := t.state.Namespaces[namespace]
 	if ns == nil {
 		return nil
 	}
-	for _, s := range t.sessions {
-		if s.ns == ns && s.alive() {
+	for _, s := range t.state.Sessions {
+		if s.NS == ns && s.Alive() {
 			sessions = append(sessions, s)
 		}
 	}
-	slices.SortFunc(sessions, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(sessions, func(a, b *state.Session) int { return cmp.Compare(a.ID, b.ID) })
 	return sessions
 }

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/encoding"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
@@ -20,55 +23,57 @@ var errMalformedExport = errors.New("the export is malformed, or comes from a ne
 // importPlan is an export that has been validated against the table.
 type importPlan struct {
 	policy  *policy.Policy // the whole policy after the import
-	freezes []*frozenPrefix
+	freezes []*state.FrozenPrefix
 }
 
 // ExportSettings encodes the policy entries and freezes of a namespace. The result is never empty.
 func (t *Table) ExportSettings(namespace string) []byte {
-	e := &encoder{}
+	e := &encoding.Encoder{}
 	e.Uint(exportFormat)
 	e.Text(namespace)
-	encodeList(e, t.freezes[namespace], func(e *encoder, f *frozenPrefix) {
+	encoding.EncodeList(e, t.state.Freezes[namespace], func(e *encoding.Encoder, f *state.FrozenPrefix) {
 		e.Text(f.Prefix)
 		e.Text(f.Reason)
 		e.Text(f.Principal)
-		e.Int(t.globals.time - f.Since)
+		e.Int(t.state.Globals.Time - f.Since)
 	})
-	e.document(t.admission.Policy.Extract(namespace))
+	e.Document(t.state.Admission.Policy.Extract(namespace))
 	return e.Encoder
 }
 
 // ReplaceExportedPolicy returns a result of ExportSettings with other policy entries, and the same freezes.
 func ReplaceExportedPolicy(settings []byte, entries policy.Document) ([]byte, error) {
-	d, e := newDecoder(string(settings)), &encoder{}
+	d, e := encoding.NewDecoder(string(settings)), &encoding.Encoder{}
 	if d.Uint() != exportFormat {
 		return nil, errMalformedExport
 	}
 	e.Uint(exportFormat)
 	e.Text(d.Text())
-	freezes := decodeList(d, func(d *decoder) FreezeView { return FreezeView{d.Text(), d.Text(), d.Text(), d.Int()} })
-	encodeList(e, freezes, func(e *encoder, f FreezeView) {
+	freezes := encoding.DecodeList(d, func(d *encoding.Decoder) lockcmd.FreezeView {
+		return lockcmd.FreezeView{Prefix: d.Text(), Reason: d.Text(), Principal: d.Text(), Since: d.Int()}
+	})
+	encoding.EncodeList(e, freezes, func(e *encoding.Encoder, f lockcmd.FreezeView) {
 		e.Text(f.Prefix)
 		e.Text(f.Reason)
 		e.Text(f.Principal)
 		e.Int(f.Since)
 	})
-	d.document()
+	d.Document()
 	if !d.Done() {
 		return nil, errMalformedExport
 	}
-	e.document(entries)
+	e.Document(entries)
 	return e.Encoder, nil
 }
 
 // CheckImport returns the reason why a lockcmd.SetPlacement with these settings would be refused now, or nil.
 func (t *Table) CheckImport(namespace string, settings []byte) error {
-	_, err := t.planImport(t.globals.version, namespace, settings)
+	_, err := t.planImport(t.state.Globals.Version, namespace, settings)
 	return err
 }
 
 func (t *Table) planImport(version uint32, namespace string, settings []byte) (*importPlan, error) {
-	d, now := newDecoder(string(settings)), t.globals.time
+	d, now := encoding.NewDecoder(string(settings)), t.state.Globals.Time
 	if d.Uint() != exportFormat {
 		return nil, errMalformedExport
 	}
@@ -76,18 +81,18 @@ func (t *Table) planImport(version uint32, namespace string, settings []byte) (*
 		return nil, fmt.Errorf("the settings are those of namespace %.64q", of)
 	}
 	plan := &importPlan{}
-	plan.freezes = decodeList(d, func(d *decoder) *frozenPrefix {
-		return &frozenPrefix{namespace: namespace, FreezeView: FreezeView{d.Text(), d.Text(), d.Text(), now - d.Int()}}
+	plan.freezes = encoding.DecodeList(d, func(d *encoding.Decoder) *state.FrozenPrefix {
+		return &state.FrozenPrefix{Namespace: namespace, FreezeView: lockcmd.FreezeView{Prefix: d.Text(), Reason: d.Text(), Principal: d.Text(), Since: now - d.Int()}}
 	})
-	entries := d.document()
-	if !d.Done() || !plan.isWellFormed() || len(plan.freezes) > freezeCeiling(version, lockcmd.MaxFreezesPerNamespace) {
+	entries := d.Document()
+	if !d.Done() || !plan.isWellFormed() || len(plan.freezes) > admit.FreezeCeiling(version, lockcmd.MaxFreezesPerNamespace) {
 		return nil, errMalformedExport
 	}
-	if n, limit := t.freezeCount-len(t.freezes[namespace])+len(plan.freezes), freezeCeiling(version, lockcmd.MaxFreezes); n > limit {
+	if n, limit := t.state.FreezeCount-len(t.state.Freezes[namespace])+len(plan.freezes), admit.FreezeCeiling(version, lockcmd.MaxFreezes); n > limit {
 		return nil, fmt.Errorf("the cluster would have %d freezes; at most %d", n, limit)
 	}
 	// The entries of a namespace that is Away were written for its arrival. Any others are an outdated copy.
-	document := t.admission.Policy.Document()
+	document := t.state.Admission.Policy.Document()
 	if t.Placement(namespace).State != lockcmd.Away {
 		document = document.Without(namespace)
 	}
@@ -110,7 +115,7 @@ func (p *importPlan) isWellFormed() bool {
 
 // policyWithout returns the policy that remains when a namespace has left.
 func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
-	rest, err := policy.Compile(t.admission.Policy.Document().Without(namespace))
+	rest, err := policy.Compile(t.state.Admission.Policy.Document().Without(namespace))
 	if err != nil {
 		return nil, fmt.Errorf("the policy would be invalid without the namespace: %w", err)
 	}
@@ -119,18 +124,18 @@ func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
 
 // replaceSettings installs a policy, and replaces the freezes of a namespace. The caller must then call
 // reviewAndServe.
-func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*frozenPrefix) {
-	for _, f := range t.freezes[namespace] {
-		t.freezeCount--
-		t.store.drop(f)
+func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*state.FrozenPrefix) {
+	for _, f := range t.state.Freezes[namespace] {
+		t.state.FreezeCount--
+		t.state.Store.Drop(f)
 	}
-	delete(t.freezes, namespace)
+	delete(t.state.Freezes, namespace)
 	for _, f := range freezes {
-		t.addFreeze(f)
+		t.state.AddFreeze(f)
 	}
-	if !p.Document().Equal(t.admission.Policy.Document()) {
+	if !p.Document().Equal(t.state.Admission.Policy.Document()) {
 		t.installMovedPolicy(p, namespace)
-		t.result.Policy, t.result.Revision = p, t.admission.Revision
+		t.result.Policy, t.result.Revision = p, t.state.Admission.Revision
 		t.abortDeniedWaits()
 	}
 }

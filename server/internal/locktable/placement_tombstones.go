@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/encoding"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -33,20 +35,20 @@ const (
 )
 
 // exportSize bounds both the encoded size of a tombstone and the work of importing it.
-func (ts *tombstone) exportSize() int {
-	size := exportOverhead + len(ts.principal)
-	for _, c := range ts.claims {
+func exportSize(ts *state.Tombstone) int {
+	size := exportOverhead + len(ts.Principal)
+	for _, c := range ts.Claims {
 		size += exportOverhead + len(c.Name)
 	}
 	return size
 }
 
 // tombstonesToExport yields the tombstones of a namespace that still block something, in ID order.
-func (t *Table) tombstonesToExport(namespace string, after lockcmd.GrantID) iter.Seq[*tombstone] {
-	return func(yield func(*tombstone) bool) {
-		if ns := t.namespaces[namespace]; ns != nil {
-			mapOf(&ns.tombstones).Ascend(after+1, func(_ lockcmd.GrantID, ts *tombstone) bool {
-				return ts.deadline <= t.globals.time || len(ts.claims) == 0 || yield(ts)
+func (t *Table) tombstonesToExport(namespace string, after lockcmd.GrantID) iter.Seq[*state.Tombstone] {
+	return func(yield func(*state.Tombstone) bool) {
+		if ns := t.state.Namespaces[namespace]; ns != nil {
+			ns.Tombstones.Ascend(after+1, func(_ lockcmd.GrantID, ts *state.Tombstone) bool {
+				return ts.Deadline <= t.state.Globals.Time || len(ts.Claims) == 0 || yield(ts)
 			})
 		}
 	}
@@ -54,17 +56,17 @@ func (t *Table) tombstonesToExport(namespace string, after lockcmd.GrantID) iter
 
 // tombstonesAfterRevocation yields the tombstones that a revocation of all grants would leave. The caller must
 // not retain them.
-func (t *Table) tombstonesAfterRevocation(namespace string) iter.Seq[*tombstone] {
-	return func(yield func(*tombstone) bool) {
-		ns, ts := t.namespaces[namespace], &tombstone{}
+func (t *Table) tombstonesAfterRevocation(namespace string) iter.Seq[*state.Tombstone] {
+	return func(yield func(*state.Tombstone) bool) {
+		ns, ts := t.state.Namespaces[namespace], &state.Tombstone{}
 		if ns == nil {
 			return
 		}
-		for s := ns.holding.First; s != nil; s = s.holdingLinks.Next {
-			for g := range s.eachGrant() {
-				ts.principal, ts.claims = s.principal, ts.claims[:0]
-				for held := range g.eachHold() {
-					ts.claims = append(ts.claims, t.lockOf(held).claimOf(g, held.mode))
+		for s := ns.Holding.First; s != nil; s = s.HoldingLinks.Next {
+			for g := range s.EachGrant() {
+				ts.Principal, ts.Claims = s.Principal, ts.Claims[:0]
+				for held := range g.EachHold() {
+					ts.Claims = append(ts.Claims, t.state.LockOf(held).ClaimOf(g, held.Mode))
 				}
 				if !yield(ts) {
 					return
@@ -78,8 +80,8 @@ func (t *Table) tombstonesAfterRevocation(namespace string) iter.Seq[*tombstone]
 // as a tombstone. It returns the memory that they need in the target, in counted bytes (HF-16.2).
 func (t *Table) CheckExport(namespace string, revoke bool) (memory int64, err error) {
 	count, size := 0, 0
-	add := func(ts *tombstone) bool {
-		count, size, memory = count+1, size+ts.exportSize(), memory+ts.bytes()
+	add := func(ts *state.Tombstone) bool {
+		count, size, memory = count+1, size+exportSize(ts), memory+ts.Bytes()
 		return true
 	}
 	t.tombstonesToExport(namespace, 0)(add)
@@ -94,11 +96,11 @@ func (t *Table) CheckExport(namespace string, revoke bool) (memory int64, err er
 
 // CheckRoom fails unless the cluster has memory for so many more counted bytes (HF-16.11).
 func (t *Table) CheckRoom(memory int64) error {
-	switch capacity := int64(t.globals.capacity.Bytes); {
-	case t.globals.memoryFull:
+	switch capacity := int64(t.state.Globals.Capacity.Bytes); {
+	case t.state.Globals.MemoryFull:
 		return errors.New("its memory is full")
-	case capacity > 0 && memory > max(0, capacity-t.memory.Bytes):
-		return fmt.Errorf("the minimum holds, lock delays and revoked locks need %d KiB of memory, and %d KiB are free", memory>>10, max(0, capacity-t.memory.Bytes)>>10)
+	case capacity > 0 && memory > max(0, capacity-t.state.Memory.Bytes):
+		return fmt.Errorf("the minimum holds, lock delays and revoked locks need %d KiB of memory, and %d KiB are free", memory>>10, max(0, capacity-t.state.Memory.Bytes)>>10)
 	}
 	return nil
 }
@@ -113,10 +115,10 @@ type TombstonePage struct {
 // ExportTombstones encodes the tombstones with IDs above after, until they reach pageBytes, which must not
 // exceed ExportPageBytes. Successive pages are certain to have all tombstones only if the namespace is Sealed.
 func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBytes int) (page TombstonePage) {
-	var tombstones []*tombstone
+	var tombstones []*state.Tombstone
 	for ts := range t.tombstonesToExport(namespace, after) {
-		tombstones, page.Last, page.Longest = append(tombstones, ts), ts.grant, max(page.Longest, ts.deadline-t.globals.time)
-		pageBytes -= ts.exportSize()
+		tombstones, page.Last, page.Longest = append(tombstones, ts), ts.Grant, max(page.Longest, ts.Deadline-t.state.Globals.Time)
+		pageBytes -= exportSize(ts)
 		if pageBytes <= 0 {
 			break
 		}
@@ -124,24 +126,24 @@ func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBy
 	if len(tombstones) == 0 {
 		return page
 	}
-	e := &encoder{}
+	e := &encoding.Encoder{}
 	e.Uint(exportFormat)
 	e.Text(namespace)
-	encodeList(e, tombstones, func(e *encoder, ts *tombstone) {
-		e.Text(ts.principal)
-		e.Int(ts.deadline - t.globals.time)
-		e.Bool(ts.minHold)
-		e.Bool(ts.imposed)
+	encoding.EncodeList(e, tombstones, func(e *encoding.Encoder, ts *state.Tombstone) {
+		e.Text(ts.Principal)
+		e.Int(ts.Deadline - t.state.Globals.Time)
+		e.Bool(ts.MinHold)
+		e.Bool(ts.Imposed)
 		// Ancestors repeat most of a name. Omitting the shared prefix keeps the largest tombstone below 64 KiB.
 		previous := ""
-		encodeList(e, ts.claims, func(e *encoder, c lockcmd.Claim) {
+		encoding.EncodeList(e, ts.Claims, func(e *encoding.Encoder, c lockcmd.Claim) {
 			shared := 0
 			for shared < min(len(previous), len(c.Name)) && previous[shared] == c.Name[shared] {
 				shared++
 			}
 			previous, c.Name = c.Name, c.Name[shared:]
 			e.Uint(uint64(shared))
-			e.claim(c)
+			e.Claim(c)
 		})
 	})
 	page.Data = e.Encoder
@@ -150,25 +152,25 @@ func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBy
 
 // decodeTombstones returns tombstones without IDs, whose deadlines are relative to now. It checks what the
 // table's data structures rely on, because an export comes from another cluster.
-func decodeTombstones(namespace string, page []byte) ([]*tombstone, error) {
-	d, size := newDecoder(string(page)), 0
+func decodeTombstones(namespace string, page []byte) ([]*state.Tombstone, error) {
+	d, size := encoding.NewDecoder(string(page)), 0
 	d.FailIf(d.Uint() != exportFormat || d.BorrowText() != namespace)
-	tombstones := decodeList(d, func(d *decoder) *tombstone {
-		ts, previous := &tombstone{namespace: namespace, principal: d.Text(), deadline: d.Int(), minHold: d.Bool(), imposed: d.Bool()}, ""
+	tombstones := encoding.DecodeList(d, func(d *encoding.Decoder) *state.Tombstone {
+		ts, previous := &state.Tombstone{Namespace: namespace, Principal: d.Text(), Deadline: d.Int(), MinHold: d.Bool(), Imposed: d.Bool()}, ""
 		// The claims need not include their ancestors: the tombstone of a waiting conversion has only the
 		// claims that would change (HF-23.2).
-		ts.claims = decodeList(d, func(d *decoder) lockcmd.Claim {
+		ts.Claims = encoding.DecodeList(d, func(d *encoding.Decoder) lockcmd.Claim {
 			shared := d.Uint()
 			d.FailIf(shared > uint64(len(previous)) || size > maxDecodedPageBytes)
 			if d.Failed() {
 				return lockcmd.Claim{}
 			}
-			c := d.claim(previous[:shared] + d.Text())
+			c := d.Claim(previous[:shared] + d.Text())
 			d.FailIf(c.Mode == lockcmd.None || c.Take > c.Permits || c.Name <= previous || lockname.Validate(c.Name) != nil)
 			previous, size = c.Name, size+exportOverhead+len(c.Name)
 			return c
 		})
-		d.FailIf(len(ts.claims) == 0 || ts.deadline <= 0 || ts.deadline > maxExportedDuration)
+		d.FailIf(len(ts.Claims) == 0 || ts.Deadline <= 0 || ts.Deadline > maxExportedDuration)
 		return ts
 	})
 	if !d.Done() {
@@ -180,16 +182,16 @@ func decodeTombstones(namespace string, page []byte) ([]*tombstone, error) {
 // importGeneration returns the generation for which a namespace is importing tombstones, or 0. Commands for earlier
 // generations have no effect, because they would serve it with only some of the pages, or discard those.
 func (t *Table) importGeneration(namespace string) uint64 {
-	if p := t.placements[namespace]; p != nil {
-		return p.importGeneration
+	if p := t.state.Placements[namespace]; p != nil {
+		return p.ImportGeneration
 	}
 	return 0
 }
 
 // ImportedPages returns the Index that the next lockcmd.ImportTombstones for a generation must have.
 func (t *Table) ImportedPages(namespace string, generation uint64) uint32 {
-	if p := t.placements[namespace]; p != nil && p.importGeneration == generation {
-		return p.importedPages
+	if p := t.state.Placements[namespace]; p != nil && p.ImportGeneration == generation {
+		return p.ImportedPages
 	}
 	return 0
 }
@@ -201,7 +203,7 @@ func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
 	namespace := strings.Clone(c.Namespace)
 	p, next := t.Placement(namespace), t.ImportedPages(namespace, c.Generation)
 	// A namespace that is served got its tombstones when it arrived.
-	if c.Generation <= p.Generation || c.Generation < t.importGeneration(namespace) || c.Index < next || t.admission.Serves(namespace) {
+	if c.Generation <= p.Generation || c.Generation < t.importGeneration(namespace) || c.Index < next || t.state.Admission.Serves(namespace) {
 		t.succeed()
 		return
 	}
@@ -218,45 +220,45 @@ func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
 		return
 	}
 	t.succeed()
-	t.replacePlacement(&storedPlacement{Placement: p, arrivedAt: t.admission.ArrivedAt(namespace), importGeneration: c.Generation, importedPages: next + 1})
+	t.replacePlacement(&state.StoredPlacement{Placement: p, ArrivedAt: t.state.Admission.ArrivedAt(namespace), ImportGeneration: c.Generation, ImportedPages: next + 1})
 	if c.Index == 0 { // Any tombstones are from an earlier stay or attempt, so the export has those that matter.
 		t.dropTombstonesLater(namespace)
 	}
 	for _, ts := range tombstones {
-		if ts.deadline > c.Age {
-			ts.deadline += t.globals.time - c.Age
-			ts.imposed = ts.imposed || c.Imposed
+		if ts.Deadline > c.Age {
+			ts.Deadline += t.state.Globals.Time - c.Age
+			ts.Imposed = ts.Imposed || c.Imposed
 			t.addImportedTombstone(ts)
 		}
 	}
 }
 
-func (t *Table) addImportedTombstone(ts *tombstone) {
-	ns := t.ensureNamespace(ts.namespace)
-	for i, c := range ts.claims {
+func (t *Table) addImportedTombstone(ts *state.Tombstone) {
+	ns := t.state.EnsureNamespace(ts.Namespace)
+	for i, c := range ts.Claims {
 		// A semaphore has one size. If a local tombstone has fixed another, block the whole name.
-		if l := ns.find(c.Name); c.TakesPermits() && l != nil && l.semaphore != nil && l.semaphore.permits != c.Permits {
-			ts.claims[i] = lockcmd.Claim{Name: c.Name, Mode: lockcmd.X}
+		if l := ns.Find(c.Name); c.TakesPermits() && l != nil && l.Semaphore != nil && l.Semaphore.Permits != c.Permits {
+			ts.Claims[i] = lockcmd.Claim{Name: c.Name, Mode: lockcmd.X}
 		}
 	}
-	ts.grant = lockcmd.GrantID(t.nextToken())
-	t.attachTombstone(ts)
-	t.store.add(ts)
+	ts.Grant = lockcmd.GrantID(t.state.NextToken())
+	t.state.AttachTombstone(ts)
+	t.state.Store.Add(ts)
 }
 
 // dropTombstonesLater removes the present tombstones of a namespace through the backlog.
 func (t *Table) dropTombstonesLater(namespace string) {
-	if ns := t.namespaces[namespace]; ns != nil {
-		if last, _, ok := mapOf(&ns.tombstones).Max(); ok {
-			t.enqueueBacklog(ns, &backlogItem{kind: itemDropTombstones, grant: last})
+	if ns := t.state.Namespaces[namespace]; ns != nil {
+		if last, _, ok := ns.Tombstones.Max(); ok {
+			t.state.EnqueueBacklog(ns, &state.BacklogItem{Kind: state.ItemDropTombstones, Grant: last})
 		}
 	}
 }
 
-// nextTombstoneToDrop returns the next target of an itemDropTombstones, or nil.
-func (t *Table) nextTombstoneToDrop(item *backlogItem) *tombstone {
-	if ns := t.namespaces[item.namespace]; ns != nil {
-		if first, ts, ok := mapOf(&ns.tombstones).Min(); ok && first <= item.grant {
+// nextTombstoneToDrop returns the next target of an state.ItemDropTombstones, or nil.
+func (t *Table) nextTombstoneToDrop(item *state.BacklogItem) *state.Tombstone {
+	if ns := t.state.Namespaces[item.Namespace]; ns != nil {
+		if first, ts, ok := ns.Tombstones.Min(); ok && first <= item.Grant {
 			return ts
 		}
 	}

@@ -3,6 +3,7 @@ package locktable
 import (
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -25,69 +26,69 @@ func (t *Table) recoverCluster(c *lockcmd.Recover) {
 		return
 	}
 	t.succeed()
-	if c.Grace > t.GraceRemaining() {
-		t.globals.graceEnd = t.globals.time + c.Grace
+	if c.Grace > t.state.GraceRemaining() {
+		t.state.Globals.GraceEnd = t.state.Globals.Time + c.Grace
 	}
-	for _, ts := range t.tombstonesByGrant() { // they may have expired long ago, because cluster time stood still
-		t.imposeTombstone(ts)
+	for _, ts := range t.state.TombstonesByGrant() { // they may have expired long ago, because cluster time stood still
+		t.state.ImposeTombstone(ts)
 	}
-	for _, s := range t.sessionsByID() {
-		if s.alive() {
+	for _, s := range t.state.SessionsByID() {
+		if s.Alive() {
 			t.blockNamesOf(s)
 			t.endSession(s, lockcmd.Restored, "")
-			t.enqueueBacklog(s.ns, &backlogItem{kind: itemEndSession, sessionID: s.id})
+			t.state.EnqueueBacklog(s.NS, &state.BacklogItem{Kind: state.ItemEndSession, SessionID: s.ID})
 		}
 	}
-	t.globals.epoch, t.globals.sessionKey = c.Epoch, c.SessionKey
-	t.globals.graceCause, t.globals.term = lockcmd.NoGrace, termState{} // its ranges belong to the old key
-	t.globals.tokenCounter = max(t.globals.tokenCounter, uint64(t.FirstTokenOf(c.Epoch)-1))
-	t.globals.tokenCounter += uint64(c.TokenOffset)
-	t.globals.sharding.Reconciled = false // its namespaces may have moved since (HF-30.9)
-	t.publishSharding()
+	t.state.Globals.Epoch, t.state.Globals.SessionKey = c.Epoch, c.SessionKey
+	t.state.Globals.GraceCause, t.state.Globals.Term = lockcmd.NoGrace, state.TermState{} // its ranges belong to the old key
+	t.state.Globals.TokenCounter = max(t.state.Globals.TokenCounter, uint64(t.FirstTokenOf(c.Epoch)-1))
+	t.state.Globals.TokenCounter += uint64(c.TokenOffset)
+	t.state.Globals.Sharding.Reconciled = false // its namespaces may have moved since (HF-30.9)
+	t.state.PublishSharding()
 }
 
 // blockNamesOf keeps the names that a session holds or awaits blocked for as long as its client may
 // trust them (HF-23.2). A grant gets a longer lock delay, and leaves its tombstone when it is removed.
-func (t *Table) blockNamesOf(s *session) {
+func (t *Table) blockNamesOf(s *state.Session) {
 	ttl := t.trustedFor(s)
-	for g := range s.eachGrant() {
-		if delay := recoveryDelay(&g.grantExtras.GrantOptions, ttl); !g.isEnding() && delay > t.GraceRemaining() {
-			t.store.touch(g.header())
-			g.mutableExtras().LockDelay = delay
+	for g := range s.EachGrant() {
+		if delay := recoveryDelay(&g.GrantExtras.GrantOptions, ttl); !g.IsEnding() && delay > t.state.GraceRemaining() {
+			t.state.Store.Touch(g.Header())
+			g.MutableExtras().LockDelay = delay
 		}
 	}
-	for r := s.waits.First; r != nil; r = r.sessionLinks.Next {
-		if r.isQueued() {
+	for r := s.Waits.First; r != nil; r = r.SessionLinks.Next {
+		if r.IsQueued() {
 			t.blockAwaitedNames(r, ttl)
 		}
 	}
 }
 
 // blockAwaitedNames leaves a tombstone for the grant that a waiter may have received.
-func (t *Table) blockAwaitedNames(r *request, ttl lockcmd.Millis) {
+func (t *Table) blockAwaitedNames(r *state.Request, ttl lockcmd.Millis) {
 	delay := max(recoveryDelay(&r.GrantOptions, ttl), r.MinHold)
-	if r.grant != nil {
-		delay = r.grant.LockDelay // already extended if it outlasts the grace period
+	if r.Grant != nil {
+		delay = r.Grant.LockDelay // already extended if it outlasts the grace period
 	}
-	if delay <= t.GraceRemaining() {
+	if delay <= t.state.GraceRemaining() {
 		return
 	}
-	claims, _ := t.claimsAndLocks(r)
-	ts := &tombstone{
-		grant: lockcmd.GrantID(t.nextToken()), namespace: r.session.namespace, principal: r.session.principal,
-		claims: slices.Clone(claims), deadline: t.globals.time + delay, imposed: true,
+	claims, _ := t.state.ClaimsAndLocks(r)
+	ts := &state.Tombstone{
+		Grant: lockcmd.GrantID(t.state.NextToken()), Namespace: r.Session.Namespace, Principal: r.Session.Principal,
+		Claims: slices.Clone(claims), Deadline: t.state.Globals.Time + delay, Imposed: true,
 	}
-	t.attachTombstone(ts)
-	t.store.add(ts)
+	t.state.AttachTombstone(ts)
+	t.state.Store.Add(ts)
 }
 
 // trustedFor returns how long a client that has just renewed its session trusts it. An implicit session
 // that holds a grant while it waits can have a deadline beyond its TTL (HF-4.12).
-func (t *Table) trustedFor(s *session) lockcmd.Millis {
-	if s.grants.Len == 0 {
-		return s.ttl
+func (t *Table) trustedFor(s *state.Session) lockcmd.Millis {
+	if s.Grants.Len == 0 {
+		return s.TTL
 	}
-	return max(s.ttl, s.deadline-t.globals.time)
+	return max(s.TTL, s.Deadline-t.state.Globals.Time)
 }
 
 // recoveryDelay returns how long a grant with these options would exclude others if it were made now,
@@ -102,9 +103,9 @@ func recoveryDelay(o *lockcmd.GrantOptions, ttl lockcmd.Millis) lockcmd.Millis {
 
 // LongestTTL returns the longest TTL of a live session.
 func (t *Table) LongestTTL() (ttl lockcmd.Millis) {
-	for _, s := range t.sessions {
-		if s.alive() {
-			ttl = max(ttl, s.ttl)
+	for _, s := range t.state.Sessions {
+		if s.Alive() {
+			ttl = max(ttl, s.TTL)
 		}
 	}
 	return ttl
@@ -113,8 +114,8 @@ func (t *Table) LongestTTL() (ttl lockcmd.Millis) {
 // BlockedAfterGrace counts the tombstones that outlast the grace period, and returns the time until the
 // last of them expires.
 func (t *Table) BlockedAfterGrace() (count int, longest lockcmd.Millis) {
-	for _, ts := range t.tombstones {
-		if remaining := ts.deadline - t.globals.time; remaining > t.GraceRemaining() {
+	for _, ts := range t.state.Tombstones {
+		if remaining := ts.Deadline - t.state.Globals.Time; remaining > t.state.GraceRemaining() {
 			count, longest = count+1, max(longest, remaining)
 		}
 	}
@@ -123,7 +124,9 @@ func (t *Table) BlockedAfterGrace() (count int, longest lockcmd.Millis) {
 
 // Interrupted returns the position in its batch of the command during which Apply panicked. ok is false if
 // there was no panic, or if it occurred before the first command or after the last.
-func (t *Table) Interrupted() (offset uint32, ok bool) { return t.at.Offset, t.result != nil }
+func (t *Table) Interrupted() (offset uint32, ok bool) { return t.state.At.Offset, t.result != nil }
 
 // HasAccessState reports whether a policy or an API token is stored.
-func (t *Table) HasAccessState() bool { return t.policy != nil || len(t.catalogStore.tokens) > 0 }
+func (t *Table) HasAccessState() bool {
+	return t.state.Policy != nil || len(t.state.CatalogStore.Tokens) > 0
+}

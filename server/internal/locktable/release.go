@@ -1,15 +1,19 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // heldGrant returns a live grant of the session. Otherwise it rejects the command with lockcmd.NotHolder
 // and returns nil (HF-5.3).
-func (t *Table) heldGrant(s *session, id lockcmd.GrantID) *grant {
-	g := t.grant(id)
-	if g == nil || g.session() != s || g.isEnding() {
+func (t *Table) heldGrant(s *state.Session, id lockcmd.GrantID) *state.Grant {
+	g := t.state.Grant(id)
+	if g == nil || g.Session() != s || g.IsEnding() {
 		t.reject(lockcmd.NotHolder)
-		if g != nil && g.session() == s {
-			t.result.Ended, t.result.Detail = g.endReason()
+		if g != nil && g.Session() == s {
+			t.result.Ended, t.result.Detail = g.EndReason()
 		}
 		return nil
 	}
@@ -25,24 +29,24 @@ func (t *Table) release(c *lockcmd.Release) {
 		return
 	}
 	digest := t.digest(c)
-	if t.deduplicate(s, &c.Caller, digest, dedupImmediate) {
+	if t.deduplicate(s, &c.Caller, digest, state.DedupImmediate) {
 		return
 	}
 	g := t.heldGrant(s, c.Grant)
 	if g == nil {
-		t.recordResult(s, &c.Caller, digest, dedupImmediate)
+		t.recordResult(s, &c.Caller, digest, state.DedupImmediate)
 		return
 	}
 	t.succeed()
-	t.store.touch(g.header())
-	g.depth--
+	t.state.Store.Touch(g.Header())
+	g.Depth--
 	t.result.Grant = t.grantInfo(g)
-	if g.depth == 0 {
+	if g.Depth == 0 {
 		t.result.Ended = lockcmd.Released // only for the deduplication entry
 	}
-	t.recordResult(s, &c.Caller, digest, dedupImmediate)
+	t.recordResult(s, &c.Caller, digest, state.DedupImmediate)
 	t.result.Ended = lockcmd.NotEnded
-	if g.depth > 0 {
+	if g.Depth > 0 {
 		return
 	}
 	if c.WaiveMinHold && g.MinHold != 0 {
@@ -50,20 +54,20 @@ func (t *Table) release(c *lockcmd.Release) {
 	}
 	t.endGrantWithInfo(g, t.result.Grant, lockcmd.Released, "")
 	t.setResultSession(s)
-	if !s.alive() {
+	if !s.Alive() {
 		t.result.SessionDeadline = 0
 	}
-	t.grantWaitersOrDefer(s.ns)
+	t.grantWaitersOrDefer(s.NS)
 }
 
 // replayFinalRelease handles the retry of a release that ended an implicit session: it gets the first
 // result instead of lockcmd.SessionExpired, which would suggest that the lock had been lost (HF-4.12).
 func (t *Table) replayFinalRelease(c *lockcmd.Release) {
-	s := t.session(c.Session)
-	if t.result.Rejection != lockcmd.SessionExpired || !s.implicit || c.Request == 0 {
+	s := t.state.Session(c.Session)
+	if t.result.Rejection != lockcmd.SessionExpired || !s.Implicit || c.Request == 0 {
 		return
 	}
-	if entry := t.findDedupEntry(s, c.Request); entry != nil && entry.digest == t.digest(c) {
+	if entry := t.state.FindDedupEntry(s, c.Request); entry != nil && entry.Digest == t.digest(c) {
 		t.replay(entry)
 	}
 }
@@ -75,10 +79,10 @@ func (t *Table) renew(c *lockcmd.Renew) {
 		return
 	}
 	digest := t.digest(c)
-	if t.deduplicate(s, &c.Caller, digest, dedupImmediate) {
+	if t.deduplicate(s, &c.Caller, digest, state.DedupImmediate) {
 		return
 	}
-	if g := t.heldGrant(s, c.Grant); g != nil && t.checkRenewal(g, c) {
+	if g := t.heldGrant(s, c.Grant); g != nil && t.require(admit.Renewal(t.state, g, c)) {
 		if c.ShortenAfter != 0 {
 			t.shortenLease(g, c.ShortenAfter)
 		} else {
@@ -89,7 +93,7 @@ func (t *Table) renew(c *lockcmd.Renew) {
 		t.succeed()
 		t.result.Grant = t.grantInfo(g)
 	}
-	t.recordResult(s, &c.Caller, digest, dedupImmediate)
+	t.recordResult(s, &c.Caller, digest, state.DedupImmediate)
 }
 
 // revokeGrant ends a grant on behalf of an operator, regardless of its depth and principal.
@@ -100,31 +104,31 @@ func (t *Table) revokeGrant(c *lockcmd.RevokeGrant) {
 	}
 	t.succeed()
 	t.result.Grant = t.grantInfo(g)
-	s := g.session()
-	t.endGrant(g, lockcmd.RevokedByOperator, t.reasonToStore(c, s, c.Reason))
+	s := g.Session()
+	t.endGrant(g, lockcmd.RevokedByOperator, admit.ReasonToStore(t.state, c, s, c.Reason))
 	t.setResultSession(s)
-	t.grantWaitersOrDefer(s.ns)
+	t.grantWaitersOrDefer(s.NS)
 }
 
 // grantToRevoke returns the live grant that an operator's command identifies. If there is none, or the
 // sender may not revoke it, it rejects the command and returns nil. A holder of 0 matches any session.
-func (t *Table) grantToRevoke(c lockcmd.Command, holder lockcmd.SessionID) *grant {
+func (t *Table) grantToRevoke(c lockcmd.Command, holder lockcmd.SessionID) *state.Grant {
 	target := c.Subject()
-	g := t.grant(target.Grant)
+	g := t.state.Grant(target.Grant)
 	t.result.Session = holder
-	if g == nil || !g.session().inNamespace(target.Namespace) || holder != 0 && holder != g.session().id {
-		if t.requireRevokeAll(c, target.Namespace) {
+	if g == nil || !g.Session().InNamespace(target.Namespace) || holder != 0 && holder != g.Session().ID {
+		if t.require(admit.RevokeAll(t.state, c, target.Namespace)) {
 			t.reject(lockcmd.NotHolder)
 		}
 		return nil
 	}
-	if !t.requireRevoke(c, g) {
+	if !t.require(admit.Revoke(t.state, c, g)) {
 		return nil
 	}
-	if g.isEnding() {
+	if g.IsEnding() {
 		t.reject(lockcmd.NotHolder)
-		t.setResultSession(g.session())
-		t.result.Ended, t.result.Detail = g.endReason()
+		t.setResultSession(g.Session())
+		t.result.Ended, t.result.Detail = g.EndReason()
 		return nil
 	}
 	return g

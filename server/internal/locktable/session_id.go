@@ -21,7 +21,7 @@ const (
 //
 // A table without a key numbers its sessions 1, 2, 3, which keeps tests readable. Servers always set a key.
 func (t *Table) NthSessionID(n uint64) lockcmd.SessionID {
-	if t.globals.sessionKey == 0 {
+	if t.state.Globals.SessionKey == 0 {
 		return lockcmd.SessionID(n)
 	}
 	left, right := n>>halfBits&halfMask, n&halfMask
@@ -33,7 +33,7 @@ func (t *Table) NthSessionID(n uint64) lockcmd.SessionID {
 
 // sessionNumber is the inverse of NthSessionID. It returns 0 for a malformed ID.
 func (t *Table) sessionNumber(id lockcmd.SessionID) uint64 {
-	if t.globals.sessionKey == 0 {
+	if t.state.Globals.SessionKey == 0 {
 		return uint64(id)
 	}
 	if id/sessionIDBit != 1 {
@@ -48,7 +48,7 @@ func (t *Table) sessionNumber(id lockcmd.SessionID) uint64 {
 
 func (t *Table) feistel(round, half uint64) uint64 {
 	var block [16]byte
-	binary.BigEndian.PutUint64(block[:], t.globals.sessionKey)
+	binary.BigEndian.PutUint64(block[:], t.state.Globals.SessionKey)
 	binary.BigEndian.PutUint64(block[8:], round<<32|half)
 	sum := sha256.Sum256(block[:])
 	return binary.BigEndian.Uint64(sum[:]) & halfMask

@@ -1,8 +1,9 @@
-package locktable
+package locktable_test
 
 import (
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -10,7 +11,7 @@ import (
 func TestSessionIDsAreSparse(t *testing.T) {
 	ids := map[lockcmd.SessionID]bool{}
 	for _, key := range []uint64{1, 2} {
-		table := New()
+		table := locktable.New()
 		table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "c", SessionKey: key}}})
 		for i := range uint64(2000) {
 			for _, n := range []uint64{i + 1, i + 1<<31} {

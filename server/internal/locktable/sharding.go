@@ -12,15 +12,15 @@ import (
 const maxTokenFloor = (lockcmd.EpochOrigin+lockcmd.MaxEpoch)*lockcmd.TokensPerEpoch - 1
 
 // Sharding returns the cluster's name, role and directory.
-func (t *Table) Sharding() lockcmd.Sharding { return t.globals.sharding }
+func (t *Table) Sharding() lockcmd.Sharding { return t.state.Globals.Sharding }
 
 // Guard returns the guard that commands must carry.
 func (t *Table) Guard() lockcmd.IncarnationGuard {
-	return lockcmd.IncarnationGuard{Epoch: t.globals.epoch, DirectoryID: t.globals.sharding.DirectoryID, DirectoryEpoch: t.globals.sharding.DirectoryEpoch}
+	return lockcmd.IncarnationGuard{Epoch: t.state.Globals.Epoch, DirectoryID: t.state.Globals.Sharding.DirectoryID, DirectoryEpoch: t.state.Globals.Sharding.DirectoryEpoch}
 }
 
 // TokenCounter returns a value that no fencing token of this table exceeds.
-func (t *Table) TokenCounter() uint64 { return t.globals.tokenCounter }
+func (t *Table) TokenCounter() uint64 { return t.state.Globals.TokenCounter }
 
 func (t *Table) refuse(reason error) {
 	t.reject(lockcmd.PlacementRefused)
@@ -28,7 +28,7 @@ func (t *Table) refuse(reason error) {
 }
 
 func (t *Table) requireGuard(guard lockcmd.IncarnationGuard) bool {
-	ok := t.globals.sharding.Enabled() && guard == t.Guard()
+	ok := t.state.Globals.Sharding.Enabled() && guard == t.Guard()
 	if !ok {
 		t.reject(lockcmd.WrongIncarnation)
 	}
@@ -36,7 +36,7 @@ func (t *Table) requireGuard(guard lockcmd.IncarnationGuard) bool {
 }
 
 func (t *Table) requireTokenFloor(floor uint64) bool {
-	if t.globals.version != lockcmd.InitialVersion && lockcmd.IsV0Token(floor) {
+	if t.state.Globals.Version != lockcmd.InitialVersion && lockcmd.IsV0Token(floor) {
 		return true
 	}
 	if floor > maxTokenFloor {
@@ -45,18 +45,10 @@ func (t *Table) requireTokenFloor(floor uint64) bool {
 	return floor <= maxTokenFloor
 }
 
-// publishSharding must follow every change of globals.sharding.
-func (t *Table) publishSharding() {
-	if t.admission.Sharding != t.globals.sharding {
-		t.admission = t.admission.Clone()
-		t.admission.Sharding = t.globals.sharding
-	}
-}
-
 // enableSharding reconciles only a directory cluster that is in use. An idle one may have been wiped, or
 // restored from a backup that predates the sharding, so other clusters may have its namespaces.
 func (t *Table) enableSharding(c *lockcmd.EnableSharding) {
-	switch s := t.globals.sharding; {
+	switch s := t.state.Globals.Sharding; {
 	case c.Name == "":
 		t.refuse(errors.New("the cluster name is empty"))
 	case s.Enabled() && s.Name != c.Name:
@@ -68,24 +60,24 @@ func (t *Table) enableSharding(c *lockcmd.EnableSharding) {
 	case !c.IsDirectory && t.hasLiveSession():
 		t.refuse(errors.New("a cluster with open sessions cannot become a member"))
 	default:
-		t.globals.sharding = lockcmd.Sharding{Name: strings.Clone(c.Name), IsDirectory: c.IsDirectory, Reconciled: t.hasLiveSession()}
-		t.publishSharding()
+		t.state.Globals.Sharding = lockcmd.Sharding{Name: strings.Clone(c.Name), IsDirectory: c.IsDirectory, Reconciled: t.hasLiveSession()}
+		t.state.PublishSharding()
 		t.succeed()
 	}
 }
 
-func (t *Table) hasLiveSession() bool { return len(t.sessions) > t.endedSessions.len() }
+func (t *Table) hasLiveSession() bool { return len(t.state.Sessions) > t.state.EndedSessions.Len() }
 
 func (t *Table) attachDirectory(c *lockcmd.AttachDirectory) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
-	s := &t.globals.sharding
+	s := &t.state.Globals.Sharding
 	s.DirectoryID, s.DirectoryEpoch = strings.Clone(c.DirectoryID), c.DirectoryEpoch
 	if !s.IsDirectory && t.Guard() != c.Guard {
-		t.globals.apiTokenVersion = 0 // the versions of two incarnations are not comparable
+		t.state.Globals.APITokenVersion = 0 // the versions of two incarnations are not comparable
 	}
-	t.publishSharding()
+	t.state.PublishSharding()
 	t.succeed()
 }
 
@@ -93,8 +85,8 @@ func (t *Table) reconcile(c *lockcmd.Reconcile) {
 	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
-	t.globals.tokenCounter = max(t.globals.tokenCounter, c.TokenFloor)
-	t.globals.sharding.Reconciled = true
-	t.publishSharding()
+	t.state.Globals.TokenCounter = max(t.state.Globals.TokenCounter, c.TokenFloor)
+	t.state.Globals.Sharding.Reconciled = true
+	t.state.PublishSharding()
 	t.succeed()
 }

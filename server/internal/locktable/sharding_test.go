@@ -1,22 +1,23 @@
-package locktable
+package locktable_test
 
 import (
 	"bytes"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // HF-30.12
 func TestUpdateDirectoryComparesRevision(t *testing.T) {
-	f, value := newFixture(0), []byte("1")
+	f, value := tabletest.NewFixture(0), []byte("1")
 	first := &lockcmd.UpdateDirectory{Records: []catalog.DirectoryRecord{{Key: "a", Value: value}, {Key: "b", Value: value}, {Key: "c", Value: value}}}
-	f.mustApply(t, first, lockcmd.Done)
+	f.MustApply(t, first, lockcmd.Done)
 	value[0] = 'x' // the log entry's memory is reused
-	f.mustApply(t, &lockcmd.UpdateDirectory{ExpectedRevision: 1, Records: []catalog.DirectoryRecord{{Key: "b", Value: nil}, {Key: "c", Value: []byte("2")}}}, lockcmd.Done)
-	f.mustApply(t, first, lockcmd.Rejected)
-	r := f.restored(t)
+	f.MustApply(t, &lockcmd.UpdateDirectory{ExpectedRevision: 1, Records: []catalog.DirectoryRecord{{Key: "b", Value: nil}, {Key: "c", Value: []byte("2")}}}, lockcmd.Done)
+	f.MustApply(t, first, lockcmd.Rejected)
+	r := f.Restored(t)
 	got := bytes.Join([][]byte{r.DirectoryRecord("a"), r.DirectoryRecord("b"), r.DirectoryRecord("c")}, []byte(","))
 	if string(got) != "1,,2" || r.DirectoryRevision() != 2 {
 		t.Errorf("got %s at revision %d, want 1,,2 at revision 2", got, r.DirectoryRevision())
@@ -26,17 +27,17 @@ func TestUpdateDirectoryComparesRevision(t *testing.T) {
 // HF-30.13
 func TestSyncTokens(t *testing.T) {
 	east, west := newClusters(t)
-	create := func(f *fixture, id string) {
-		f.mustApply(t, &lockcmd.CreateToken{ID: id, Name: id, Hash: [32]byte{id[0]}, ExpiresAt: day}, lockcmd.Done)
+	create := func(f *tabletest.Fixture, id string) {
+		f.MustApply(t, &lockcmd.CreateToken{ID: id, Name: id, Hash: [32]byte{id[0]}, ExpiresAt: tabletest.Day}, lockcmd.Done)
 	}
 	sync := func(export []byte, want string) {
 		t.Helper()
-		west.mustApply(t, &lockcmd.SyncTokens{Guard: west.Guard(), Tokens: export}, lockcmd.Done)
+		west.MustApply(t, &lockcmd.SyncTokens{Guard: west.Guard(), Tokens: export}, lockcmd.Done)
 		got := ""
-		for token := range west.admission.Tokens.All {
+		for token := range west.State().Admission.Tokens.All {
 			got += string(token.Hash[:1])
 		}
-		west.Table = west.restored(t)
+		west.Table = west.Restored(t)
 		if got != want {
 			t.Errorf("got the tokens %q, want %q", got, want)
 		}
@@ -46,17 +47,17 @@ func TestSyncTokens(t *testing.T) {
 	create(east, "c")
 	old := east.ExportTokens()
 	sync(old, "abc")
-	east.mustApply(t, &lockcmd.RevokeToken{ID: "a"}, lockcmd.Done)
+	east.MustApply(t, &lockcmd.RevokeToken{ID: "a"}, lockcmd.Done)
 	sync(east.ExportTokens(), "bc")
 	sync(old, "bc")
-	west.mustApply(t, &lockcmd.RevokeToken{ID: "c"}, lockcmd.Done)
+	west.MustApply(t, &lockcmd.RevokeToken{ID: "c"}, lockcmd.Done)
 	create(east, "d")
 	sync(east.ExportTokens(), "bd")
 
 	// The directory is restored to its old state.
-	west.mustApply(t, &lockcmd.AttachDirectory{DirectoryID: "east", DirectoryEpoch: 7}, lockcmd.Done)
-	west.mustApply(t, &lockcmd.SyncTokens{Tokens: east.ExportTokens()}, lockcmd.Rejected)
-	west.mustApply(t, &lockcmd.SyncTokens{Guard: west.Guard(), Tokens: old[:len(old)-1]}, lockcmd.Rejected)
+	west.MustApply(t, &lockcmd.AttachDirectory{DirectoryID: "east", DirectoryEpoch: 7}, lockcmd.Done)
+	west.MustApply(t, &lockcmd.SyncTokens{Tokens: east.ExportTokens()}, lockcmd.Rejected)
+	west.MustApply(t, &lockcmd.SyncTokens{Guard: west.Guard(), Tokens: old[:len(old)-1]}, lockcmd.Rejected)
 	sync(old, "ab")
 }
 
@@ -64,7 +65,7 @@ func TestSyncTokens(t *testing.T) {
 func TestPlacementIsPublishedAsNewState(t *testing.T) {
 	east, _ := newClusters(t)
 	before := east.AdmissionState()
-	after := east.apply([]lockcmd.Command{placeAt(1, lockcmd.Away)}).Admission
+	after := east.Send([]lockcmd.Command{tabletest.PlaceAt(1, lockcmd.Away)}).Admission
 	if after == nil || after.Serves(lockcmd.DefaultNamespace) || !before.Serves(lockcmd.DefaultNamespace) {
 		t.Errorf("got the states %+v and %+v, want only the first to serve the namespace", before, after)
 	}

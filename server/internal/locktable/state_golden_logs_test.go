@@ -1,10 +1,13 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
@@ -13,7 +16,7 @@ import (
 // A log that has been released must not change, so append a new one.
 var goldenLogs = []struct {
 	name   string
-	replay func(*testing.T) *Table
+	replay func(*testing.T) *locktable.Table
 }{
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
 	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
@@ -24,13 +27,13 @@ var goldenLogs = []struct {
 var goldenTuning = lockcmd.Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 100, RetainedSessions: 100, Tokens: 10, Declarations: 10}
 
 // replayGoldenLog applies a log of sessions, grants, waits and deadlocks.
-func replayGoldenLog(t *testing.T) *Table {
+func replayGoldenLog(t *testing.T) *locktable.Table {
 	t.Helper()
-	table := NewWithTuning(goldenTuning)
+	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(want lockcmd.Outcome, c lockcmd.Command) lockcmd.Result {
 		t.Helper()
 		// This log has no policy, so its principal is given access outside the replicated state.
-		table.cachedAccess = senderAccess{principal: "alice", access: table.admission.Policy.For("", nil)}
+		locktable.StateOf(table).CachedAccess = state.SenderAccess{Principal: "alice", Access: locktable.StateOf(table).Admission.Policy.For("", nil)}
 		batch := lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: 1, Commands: []lockcmd.Command{c}}
 		r := table.Apply(batch).Results[0]
 		if r.Outcome != want {
@@ -39,13 +42,13 @@ func replayGoldenLog(t *testing.T) *Table {
 		return r
 	}
 	open := func(nonce string) lockcmd.SessionID {
-		return apply(lockcmd.Done, &lockcmd.OpenSession{Principal: "alice", Namespace: "prod", TTL: day, Metadata: "host", Nonce: nonce}).Session
+		return apply(lockcmd.Done, &lockcmd.OpenSession{Principal: "alice", Namespace: "prod", TTL: tabletest.Day, Metadata: "host", Nonce: nonce}).Session
 	}
 	caller := func(s lockcmd.SessionID) lockcmd.Caller {
 		return lockcmd.Caller{Principal: "alice", Session: s, Request: table.Index()}
 	}
 	acquire := func(s lockcmd.SessionID, name string, mode lockcmd.Mode) *lockcmd.Acquire {
-		return &lockcmd.Acquire{Caller: caller(s), Owner: "main", Claims: []lockcmd.Claim{{Name: name, Mode: mode}}, WaitLimit: day}
+		return &lockcmd.Acquire{Caller: caller(s), Owner: "main", Claims: []lockcmd.Claim{{Name: name, Mode: mode}}, WaitLimit: tabletest.Day}
 	}
 	options := lockcmd.GrantOptions{Lease: 5000, MaxHold: 60_000, LockDelay: 3000, Metadata: "job"}
 
@@ -61,7 +64,7 @@ func replayGoldenLog(t *testing.T) *Table {
 	child := func(owner string) *lockcmd.Acquire {
 		return &lockcmd.Acquire{
 			Caller: caller(s1), GrantOptions: options, Owner: owner, Claims: []lockcmd.Claim{{Name: "a/y", Mode: lockcmd.S}, {Name: "a/x", Mode: lockcmd.X}},
-			WaitLimit: day, Priority: -1, OnDeadlock: lockcmd.ReleaseOwner, NoReentry: true, Parents: []lockcmd.GrantRef{{Grant: parent, Session: s1}},
+			WaitLimit: tabletest.Day, Priority: -1, OnDeadlock: lockcmd.ReleaseOwner, NoReentry: true, Parents: []lockcmd.GrantRef{{Grant: parent, Session: s1}},
 		}
 	}
 	leased := apply(lockcmd.Granted, child("task1")).Grant.ID
@@ -73,7 +76,7 @@ func replayGoldenLog(t *testing.T) *Table {
 	apply(lockcmd.Granted, acquire(s3, "b", lockcmd.S))
 	apply(lockcmd.Queued, acquire(s1, "b", lockcmd.X))
 	apply(lockcmd.DeadlockVictim, acquire(s2, "a", lockcmd.X))
-	apply(lockcmd.Queued, &lockcmd.Convert{Caller: caller(s2), Grant: shared, Mode: lockcmd.X, WaitLimit: day, Priority: 3})
+	apply(lockcmd.Queued, &lockcmd.Convert{Caller: caller(s2), Grant: shared, Mode: lockcmd.X, WaitLimit: tabletest.Day, Priority: 3})
 
 	// A release, a rejection and two early cancels.
 	released := apply(lockcmd.Granted, acquire(s2, "c", lockcmd.X)).Grant.ID
@@ -97,9 +100,9 @@ func replayGoldenLog(t *testing.T) *Table {
 }
 
 // replayGoldenAuthLog is like replayGoldenLog for the policy, API tokens and quotas.
-func replayGoldenAuthLog(t *testing.T) *Table {
+func replayGoldenAuthLog(t *testing.T) *locktable.Table {
 	t.Helper()
-	f := &fixture{Table: NewWithTuning(goldenTuning)}
+	f := &tabletest.Fixture{Table: locktable.NewWithTuning(goldenTuning)}
 	const principal = "oidc:corp:billing"
 	groups := []string{"group:corp:finance", "group:corp:jobs"}
 	allow := func(prefix string) *lockcmd.SetPolicy {
@@ -116,172 +119,172 @@ func replayGoldenAuthLog(t *testing.T) *Table {
 	}
 	acquire := func(name string) *lockcmd.Acquire {
 		return &lockcmd.Acquire{
-			Caller: lockcmd.Caller{Principal: principal, Groups: groups, Session: 1, Request: f.index},
-			Owner:  fmt.Sprint(f.index), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: day, GrantOptions: lockcmd.GrantOptions{LockDelay: 3000},
+			Caller: lockcmd.Caller{Principal: principal, Groups: groups, Session: 1, Request: f.LastIndex},
+			Owner:  fmt.Sprint(f.LastIndex), Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}, WaitLimit: tabletest.Day, GrantOptions: lockcmd.GrantOptions{LockDelay: 3000},
 		}
 	}
 	for _, id := range []string{"t1", "t2"} {
-		f.mustApply(t, &lockcmd.CreateToken{
+		f.MustApply(t, &lockcmd.CreateToken{
 			Principal: policy.AdminPrincipal, ID: id, Name: "billing", Hash: [32]byte{1, 31: 2}, CreatedAt: 1e12, ExpiresAt: 2e12,
 		}, lockcmd.Done)
 	}
-	f.mustApply(t, &lockcmd.RevokeToken{ID: "t1"}, lockcmd.Done)
-	f.mustApply(t, allow(""), lockcmd.Done)
-	f.mustApply(t, &lockcmd.OpenSession{Principal: principal, Groups: groups, Namespace: "prod", TTL: day}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.RevokeToken{ID: "t1"}, lockcmd.Done)
+	f.MustApply(t, allow(""), lockcmd.Done)
+	f.MustApply(t, &lockcmd.OpenSession{Principal: principal, Groups: groups, Namespace: "prod", TTL: tabletest.Day}, lockcmd.Done)
 
 	// Three waiters behind a tombstone, and one that exceeds the quota.
-	f.mustApply(t, &lockcmd.RevokeGrant{Grant: f.mustApply(t, acquire("a"), lockcmd.Granted).Grant.ID}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.RevokeGrant{Grant: f.MustApply(t, acquire("a"), lockcmd.Granted).Grant.ID}, lockcmd.Done)
 	for _, name := range []string{"a/x", "a/y", "a/z"} {
-		f.mustApply(t, acquire(name), lockcmd.Queued)
+		f.MustApply(t, acquire(name), lockcmd.Queued)
 	}
-	f.mustApply(t, acquire("a"), lockcmd.Rejected)
+	f.MustApply(t, acquire("a"), lockcmd.Rejected)
 
 	// Two waits lose access, of which one stays in the backlog, and an acquire is denied.
-	f.apply([]lockcmd.Command{allow("a/x"), acquire("b")})
+	f.Send([]lockcmd.Command{allow("a/x"), acquire("b")})
 	return f.Table
 }
 
 // newGoldenFixture returns a table with sessions 1 to 3, and a function that returns an acquire with a new request ID.
-func newGoldenFixture(t *testing.T) (*fixture, func(lockcmd.SessionID, ...lockcmd.Claim) *lockcmd.Acquire) {
+func newGoldenFixture(t *testing.T) (*tabletest.Fixture, func(lockcmd.SessionID, ...lockcmd.Claim) *lockcmd.Acquire) {
 	t.Helper()
-	f := &fixture{Table: NewWithTuning(goldenTuning), requests: make([]uint64, 4)}
+	f := &tabletest.Fixture{Table: locktable.NewWithTuning(goldenTuning), Requests: make([]uint64, 4)}
 	for range 3 {
-		f.mustApply(t, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: day}, lockcmd.Done)
+		f.MustApply(t, &lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day}, lockcmd.Done)
 	}
 	return f, func(s lockcmd.SessionID, claims ...lockcmd.Claim) *lockcmd.Acquire {
-		return &lockcmd.Acquire{Caller: f.caller(s, 100), Owner: fmt.Sprint(f.index), Claims: claims, WaitLimit: day}
+		return &lockcmd.Acquire{Caller: f.Caller(s, 100), Owner: fmt.Sprint(f.LastIndex), Claims: claims, WaitLimit: tabletest.Day}
 	}
 }
 
 func exclusive(name string) lockcmd.Claim { return lockcmd.Claim{Name: name, Mode: lockcmd.X} }
 
 // replayGoldenOperatorLog covers lock policies, minimum holds, release requests, freezes and the capacity.
-func replayGoldenOperatorLog(t *testing.T) *Table {
+func replayGoldenOperatorLog(t *testing.T) *locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
-	f.mustApply(t, &lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: 1 << 20, MinShare: 1 << 10}}, lockcmd.Done)
-	f.mustApply(t, &lockcmd.SetPolicy{Policy: policy.Document{Locks: []policy.LockPolicy{
+	f.MustApply(t, &lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: 1 << 20, MinShare: 1 << 10}}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.SetPolicy{Policy: policy.Document{Locks: []policy.LockPolicy{
 		{Namespace: "*", Prefix: "limited", LockSettings: policy.LockSettings{
-			MinTTL: 1000, MaxTTL: day, MinHold: 2000, MaxHold: 90_000, LockDelay: 3000, MaxWaiters: 4, Permits: 5, Rank: 6, Ordering: "enforce",
+			MinTTL: 1000, MaxTTL: tabletest.Day, MinHold: 2000, MaxHold: 90_000, LockDelay: 3000, MaxWaiters: 4, Permits: 5, Rank: 6, Ordering: "enforce",
 		}},
 	}}}, lockcmd.Done)
 
 	// A grant with all durations and a release request, and a child with a waiting sibling.
 	held := acquire(1, exclusive("limited/a"))
 	held.GrantOptions = lockcmd.GrantOptions{Lease: 5000, MaxHold: 60_000, MinHold: 7000, LockDelay: 8000, Metadata: "job", NotifyContention: true}
-	parent := f.mustApply(t, held, lockcmd.Granted).Grant.ID
-	f.mustApply(t, &lockcmd.Renew{Caller: f.caller(1, 100), Grant: parent, Lease: 6000, MinHold: 9000}, lockcmd.Done)
-	f.mustApply(t, &lockcmd.RequestRelease{Principal: policy.AdminPrincipal, Grant: parent, Reason: "deploy", RevokeAfter: 30_000}, lockcmd.Done)
+	parent := f.MustApply(t, held, lockcmd.Granted).Grant.ID
+	f.MustApply(t, &lockcmd.Renew{Caller: f.Caller(1, 100), Grant: parent, Lease: 6000, MinHold: 9000}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.RequestRelease{Principal: policy.AdminPrincipal, Grant: parent, Reason: "deploy", RevokeAfter: 30_000}, lockcmd.Done)
 	for _, want := range []lockcmd.Outcome{lockcmd.Granted, lockcmd.Queued} {
 		child := acquire(1, exclusive("limited/a/x"))
 		child.Parents = []lockcmd.GrantRef{{Grant: parent, Session: 1}}
-		f.mustApply(t, child, want)
+		f.MustApply(t, child, want)
 	}
 	enclosed := acquire(1, exclusive("limited/a"))
 	enclosed.Enclosing = []lockcmd.GrantRef{{Grant: parent, Session: 1}}
-	f.mustApply(t, enclosed, lockcmd.Rejected)
+	f.MustApply(t, enclosed, lockcmd.Rejected)
 	for _, want := range []lockcmd.Outcome{lockcmd.Granted, lockcmd.Queued} {
 		enclosed = acquire(1, exclusive("enclosed"))
 		enclosed.Enclosing = []lockcmd.GrantRef{{Grant: parent, Session: 1}}
-		f.mustApply(t, enclosed, want)
+		f.MustApply(t, enclosed, want)
 	}
 
 	// Two violations, a contention notice, and minimum holds that are kept and waived.
 	tooLong := acquire(2, exclusive("limited/b"))
-	tooLong.MaxHold = day
-	f.mustApply(t, tooLong, lockcmd.Rejected)
+	tooLong.MaxHold = tabletest.Day
+	f.MustApply(t, tooLong, lockcmd.Rejected)
 	unordered := acquire(1, exclusive("limited/0"))
 	unordered.Owner = held.Owner
-	f.mustApply(t, unordered, lockcmd.Rejected)
+	f.MustApply(t, unordered, lockcmd.Rejected)
 	listener := acquire(2, exclusive("b"))
 	listener.NotifyContention = true
-	f.mustApply(t, listener, lockcmd.Granted)
-	f.mustApply(t, acquire(3, exclusive("b")), lockcmd.Queued)
+	f.MustApply(t, listener, lockcmd.Granted)
+	f.MustApply(t, acquire(3, exclusive("b")), lockcmd.Queued)
 	for _, waive := range []bool{true, false} {
-		grant := f.mustApply(t, acquire(2, exclusive("limited/c")), lockcmd.Granted).Grant.ID
-		f.mustApply(t, &lockcmd.Release{Caller: f.caller(2, 100), Grant: grant, WaiveMinHold: waive}, lockcmd.Done)
+		grant := f.MustApply(t, acquire(2, exclusive("limited/c")), lockcmd.Granted).Grant.ID
+		f.MustApply(t, &lockcmd.Release{Caller: f.Caller(2, 100), Grant: grant, WaiveMinHold: waive}, lockcmd.Done)
 	}
 
 	// A freeze that holds back two waiters, one of which was already queued.
-	f.mustApply(t, &lockcmd.Freeze{Principal: policy.AdminPrincipal, Namespace: lockcmd.DefaultNamespace, Prefix: "b", Reason: "repairs"}, lockcmd.Done)
-	f.mustApply(t, acquire(3, exclusive("b/x")), lockcmd.Queued)
+	f.MustApply(t, &lockcmd.Freeze{Principal: policy.AdminPrincipal, Namespace: lockcmd.DefaultNamespace, Prefix: "b", Reason: "repairs"}, lockcmd.Done)
+	f.MustApply(t, acquire(3, exclusive("b/x")), lockcmd.Queued)
 	return f.Table
 }
 
 // replayGoldenDeclarationLog covers semaphores and declarations.
-func replayGoldenDeclarationLog(t *testing.T) *Table {
+func replayGoldenDeclarationLog(t *testing.T) *locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
-	permits := acquire(1, permitsOf("pool", 2, 7))
+	permits := acquire(1, tabletest.PermitsOf("pool", 2, 7))
 	permits.LockDelay = 3000
-	f.mustApply(t, &lockcmd.RevokeGrant{Grant: f.mustApply(t, permits, lockcmd.Granted).Grant.ID}, lockcmd.Done)
-	f.mustApply(t, acquire(1, permitsOf("pool", 3, 7)), lockcmd.Granted)
-	f.mustApply(t, acquire(2, permitsOf("pool", 4, 7)), lockcmd.Queued)
+	f.MustApply(t, &lockcmd.RevokeGrant{Grant: f.MustApply(t, permits, lockcmd.Granted).Grant.ID}, lockcmd.Done)
+	f.MustApply(t, acquire(1, tabletest.PermitsOf("pool", 3, 7)), lockcmd.Granted)
+	f.MustApply(t, acquire(2, tabletest.PermitsOf("pool", 4, 7)), lockcmd.Queued)
 
 	declared := func(s lockcmd.SessionID, c lockcmd.Claim) *lockcmd.Acquire {
 		a := acquire(s, c)
-		a.Declaration = &lockcmd.Declaration{ID: fmt.Sprint("job", s), Claims: []lockcmd.Claim{exclusive("a"), exclusive("b"), permitsOf("slots", 2, 9)}}
+		a.Declaration = &lockcmd.Declaration{ID: fmt.Sprint("job", s), Claims: []lockcmd.Claim{exclusive("a"), exclusive("b"), tabletest.PermitsOf("slots", 2, 9)}}
 		return a
 	}
-	f.mustApply(t, declared(1, exclusive("a")), lockcmd.Granted)
-	f.mustApply(t, declared(2, exclusive("b")), lockcmd.Queued) // deferred
-	f.mustApply(t, declared(3, permitsOf("slots", 3, 9)), lockcmd.Rejected)
+	f.MustApply(t, declared(1, exclusive("a")), lockcmd.Granted)
+	f.MustApply(t, declared(2, exclusive("b")), lockcmd.Queued) // deferred
+	f.MustApply(t, declared(3, tabletest.PermitsOf("slots", 3, 9)), lockcmd.Rejected)
 	return f.Table
 }
 
 // replayGoldenShardingLog covers a directory cluster in its grace period, with a namespace that is draining.
-func replayGoldenShardingLog(t *testing.T) *Table {
+func replayGoldenShardingLog(t *testing.T) *locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
-	f.mustApply(t, &lockcmd.EnableSharding{Name: "east", IsDirectory: true}, lockcmd.Done)
-	f.mustApply(t, &lockcmd.AttachDirectory{DirectoryID: "directory", DirectoryEpoch: 3}, lockcmd.Done)
-	f.mustApply(t, &lockcmd.CreateToken{ID: "t1", Name: "billing"}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.EnableSharding{Name: "east", IsDirectory: true}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.AttachDirectory{DirectoryID: "directory", DirectoryEpoch: 3}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.CreateToken{ID: "t1", Name: "billing"}, lockcmd.Done)
 	for _, key := range []string{"k1", "k2"} {
-		f.mustApply(t, &lockcmd.UpdateDirectory{ExpectedRevision: f.DirectoryRevision(), Records: []catalog.DirectoryRecord{{Key: key, Value: []byte("value")}}}, lockcmd.Done)
+		f.MustApply(t, &lockcmd.UpdateDirectory{ExpectedRevision: f.DirectoryRevision(), Records: []catalog.DirectoryRecord{{Key: key, Value: []byte("value")}}}, lockcmd.Done)
 	}
-	f.mustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: "other", Generation: 4, State: lockcmd.Away, Home: "west"}}, lockcmd.Done)
-	f.mustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: "other", Generation: 5, State: lockcmd.Serving, Home: "east"}}, lockcmd.Done)
-	f.mustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: "arriving", Generation: 1, State: lockcmd.Away, Home: "west"}}, lockcmd.Done)
-	source := newFixture(0)
-	source.mustApply(t, &lockcmd.Acquire{Namespace: "arriving", TTL: 1000, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}, GrantOptions: lockcmd.GrantOptions{MinHold: day}}, lockcmd.Granted)
-	source.index += 1000
-	source.apply(nil)
-	f.mustApply(t, &lockcmd.ImportTombstones{Guard: f.Guard(), Namespace: "arriving", Generation: 2, Page: source.ExportTombstones("arriving", 0, 1).Data}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: "other", Generation: 4, State: lockcmd.Away, Home: "west"}}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: "other", Generation: 5, State: lockcmd.Serving, Home: "east"}}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: "arriving", Generation: 1, State: lockcmd.Away, Home: "west"}}, lockcmd.Done)
+	source := tabletest.NewFixture(0)
+	source.MustApply(t, &lockcmd.Acquire{Namespace: "arriving", TTL: 1000, Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}, GrantOptions: lockcmd.GrantOptions{MinHold: tabletest.Day}}, lockcmd.Granted)
+	source.LastIndex += 1000
+	source.Send(nil)
+	f.MustApply(t, &lockcmd.ImportTombstones{Guard: f.Guard(), Namespace: "arriving", Generation: 2, Page: source.ExportTombstones("arriving", 0, 1).Data}, lockcmd.Done)
 	for _, name := range []string{"a", "b"} {
-		f.mustApply(t, acquire(1, exclusive(name)), lockcmd.Granted)
+		f.MustApply(t, acquire(1, exclusive(name)), lockcmd.Granted)
 	}
-	f.mustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: lockcmd.DefaultNamespace, Generation: 6, State: lockcmd.Draining, Home: "west"}}, lockcmd.Done)
-	f.mustApply(t, acquire(2, exclusive("c")), lockcmd.Queued)
-	f.mustApply(t, &lockcmd.Recover{Epoch: 2, SessionKey: 43, Grace: 5000}, lockcmd.Done)
+	f.MustApply(t, &lockcmd.SetPlacement{Guard: f.Guard(), Placement: lockcmd.Placement{Namespace: lockcmd.DefaultNamespace, Generation: 6, State: lockcmd.Draining, Home: "west"}}, lockcmd.Done)
+	f.MustApply(t, acquire(2, exclusive("c")), lockcmd.Queued)
+	f.MustApply(t, &lockcmd.Recover{Epoch: 2, SessionKey: 43, Grace: 5000}, lockcmd.Done)
 	return f.Table
 }
 
 // replayGoldenStepsLog leaves a review and contention notices unfinished.
-func replayGoldenStepsLog(t *testing.T) *Table {
+func replayGoldenStepsLog(t *testing.T) *locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
 	for range 3 {
 		listener := acquire(1, lockcmd.Claim{Name: "a", Mode: lockcmd.S})
 		listener.NotifyContention = true
-		f.mustApply(t, listener, lockcmd.Granted)
+		f.MustApply(t, listener, lockcmd.Granted)
 	}
-	f.mustApply(t, acquire(1, exclusive("b")), lockcmd.Granted)
+	f.MustApply(t, acquire(1, exclusive("b")), lockcmd.Granted)
 	for range 3 {
-		f.mustApply(t, acquire(2, exclusive("b")), lockcmd.Queued)
+		f.MustApply(t, acquire(2, exclusive("b")), lockcmd.Queued)
 	}
-	f.tuning.Steps = 20
-	f.apply([]lockcmd.Command{acquire(3, exclusive("a")), &lockcmd.Freeze{Principal: policy.AdminPrincipal, Namespace: lockcmd.DefaultNamespace, Prefix: "b"}})
+	f.State().Tuning.Steps = 20
+	f.Send([]lockcmd.Command{acquire(3, exclusive("a")), &lockcmd.Freeze{Principal: policy.AdminPrincipal, Namespace: lockcmd.DefaultNamespace, Prefix: "b"}})
 	return f.Table
 }
 
 // replayGoldenTermsLog leaves two skipped ranges, a wrong guess, and a waiter in a grace period.
-func replayGoldenTermsLog(t *testing.T) *Table {
+func replayGoldenTermsLog(t *testing.T) *locktable.Table {
 	t.Helper()
-	table := NewWithTuning(goldenTuning)
+	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(commands ...lockcmd.Command) {
 		table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: lockcmd.Version2, Commands: commands})
 	}
-	acquire := &lockcmd.Acquire{Namespace: lockcmd.DefaultNamespace, TTL: day, WaitLimit: day, Claims: []lockcmd.Claim{exclusive("a")}}
+	acquire := &lockcmd.Acquire{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day, WaitLimit: tabletest.Day, Claims: []lockcmd.Claim{exclusive("a")}}
 	apply(&lockcmd.Bootstrap{ClusterID: "golden", SessionKey: 42}, &lockcmd.BeginTerm{TokenFloor: 1000}, acquire, acquire)
 	apply(&lockcmd.BeginTerm{TokenFloor: 2000, GracePeriod: 5000, StartGrace: lockcmd.GraceAfterLostWrite})
 	apply(&lockcmd.RenewSession{Session: table.NthSessionID(1 << 50)}, acquire)
@@ -289,14 +292,14 @@ func replayGoldenTermsLog(t *testing.T) *Table {
 }
 
 // replayGoldenRenewalLog leaves a lease that has been renewed and shortened.
-func replayGoldenRenewalLog(t *testing.T) *Table {
+func replayGoldenRenewalLog(t *testing.T) *locktable.Table {
 	t.Helper()
-	table := NewWithTuning(goldenTuning)
+	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(commands ...lockcmd.Command) lockcmd.Result {
 		return table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: lockcmd.Version3, Commands: commands}).Results[0]
 	}
 	apply(&lockcmd.Bootstrap{ClusterID: "golden", SessionKey: 42}, &lockcmd.BeginTerm{TokenFloor: 1000})
-	held := apply(&lockcmd.Acquire{Namespace: lockcmd.DefaultNamespace, TTL: day, Claims: []lockcmd.Claim{exclusive("a")}, GrantOptions: lockcmd.GrantOptions{Lease: 9000}})
+	held := apply(&lockcmd.Acquire{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day, Claims: []lockcmd.Claim{exclusive("a")}, GrantOptions: lockcmd.GrantOptions{Lease: 9000}})
 	apply(&lockcmd.Renew{Caller: lockcmd.Caller{Session: held.Session}, Grant: held.Grant.ID, Lease: 1000})
 	apply(&lockcmd.Renew{Caller: lockcmd.Caller{Session: held.Session, Request: 2}, Grant: held.Grant.ID, ShortenAfter: table.Index()})
 	return table

@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"bytes"
@@ -12,33 +12,37 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/encoding"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-var recordNames = map[recordKind]string{
-	recordGlobals: "globals", recordSession: "session", recordDedup: "dedup", recordGrant: "grant",
-	recordRequest: "request", recordTombstone: "tombstone", recordNonce: "nonce", recordBacklog: "backlog",
-	recordReport: "report", recordPolicy: "policy", recordToken: "token", recordFreeze: "freeze",
-	recordPlacement: "placement", recordDirectory: "directory",
+var recordNames = map[encoding.RecordKind]string{
+	encoding.RecordGlobals: "globals", encoding.RecordSession: "session", encoding.RecordDedup: "dedup", encoding.RecordGrant: "grant",
+	encoding.RecordRequest: "request", encoding.RecordTombstone: "tombstone", encoding.RecordNonce: "nonce", encoding.RecordBacklog: "backlog",
+	encoding.RecordReport: "report", encoding.RecordPolicy: "policy", encoding.RecordToken: "token", encoding.RecordFreeze: "freeze",
+	encoding.RecordPlacement: "placement", encoding.RecordDirectory: "directory",
 }
 
 var regenerateGolden = flag.Bool("regenerate-golden", false, "overwrite the golden files; see docs/design/adding-a-command.md")
 
 // formatGolden returns the state hash and the sorted records of a snapshot, in hexadecimal.
-func formatGolden(t *testing.T, table *Table) string {
+func formatGolden(t *testing.T, table *locktable.Table) string {
 	t.Helper()
 	var lines []string
 	for _, record := range recordsOf(t, table) {
-		lines = append(lines, fmt.Sprintf("%s %x\n", recordNames[recordKind(record[0])], record))
+		lines = append(lines, fmt.Sprintf("%s %x\n", recordNames[encoding.RecordKind(record[0])], record))
 	}
 	slices.Sort(lines)
 	return fmt.Sprintf("hash %016x\n%s", table.Hash(), strings.Join(lines, ""))
 }
 
-func recordsOf(t *testing.T, table *Table) (records [][]byte) {
+func recordsOf(t *testing.T, table *locktable.Table) (records [][]byte) {
 	t.Helper()
-	for record, err := range codec.ReadRecords(bytes.NewReader(table.snapshotBytes())) {
+	for record, err := range codec.ReadRecords(bytes.NewReader(tabletest.SnapshotBytes(table))) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,12 +51,12 @@ func recordsOf(t *testing.T, table *Table) (records [][]byte) {
 	return records
 }
 
-func restoreRecords(records [][]byte) (*Table, error) {
+func restoreRecords(records [][]byte) (*locktable.Table, error) {
 	var data []byte
 	for _, record := range records {
 		data = append(binary.AppendUvarint(data, uint64(len(record))), record...)
 	}
-	return RestoreWithTuning(goldenTuning, bytes.NewReader(append(data, 0)))
+	return locktable.RestoreWithTuning(goldenTuning, bytes.NewReader(append(data, 0)))
 }
 
 func readGolden(t *testing.T, path string) string {
@@ -126,7 +130,7 @@ func TestGoldenSnapshot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := restored.CheckInvariants(); err != nil {
+		if err := invariant.Check(restored); err != nil {
 			t.Error(err)
 		}
 		if got := formatGolden(t, restored); got != want {
@@ -137,25 +141,25 @@ func TestGoldenSnapshot(t *testing.T) {
 
 // HF-10.7
 func TestGoldenSnapshotsAreComplete(t *testing.T) {
-	kinds := map[recordKind]bool{}
-	tags := map[extensionTag]bool{extWaiveMinHold: true} // occurs only in digests, which TestGoldenLayout covers
+	kinds := map[encoding.RecordKind]bool{}
+	tags := map[encoding.ExtensionTag]bool{encoding.ExtWaiveMinHold: true} // occurs only in digests, which TestGoldenLayout covers
 	for _, text := range goldenSnapshots(t) {
 		records := parseGolden(t, text)
 		for _, record := range records {
-			kinds[recordKind(record[0])] = true
+			kinds[encoding.RecordKind(record[0])] = true
 			for i := 1; i < len(record); i++ {
-				if tag := extensionTag(record[i]); tag > 0 && tag < firstUnknownTag && !tags[tag] {
+				if tag := encoding.ExtensionTag(record[i]); tag > 0 && tag < encoding.FirstUnknownTag && !tags[tag] {
 					tags[tag] = isTagAt(records, record, i)
 				}
 			}
 		}
 	}
-	for kind := recordGlobals; kind < firstUnknownRecord; kind++ {
+	for kind := encoding.RecordGlobals; kind < encoding.FirstUnknownRecord; kind++ {
 		if !kinds[kind] || recordNames[kind] == "" {
 			t.Errorf("record kind %d is missing from goldenLogs or recordNames", kind)
 		}
 	}
-	for tag := extLease; tag < firstUnknownTag; tag++ {
+	for tag := encoding.ExtLease; tag < encoding.FirstUnknownTag; tag++ {
 		if !tags[tag] {
 			t.Errorf("no golden snapshot has extension %d: add a log to goldenLogs", tag)
 		}
@@ -186,11 +190,11 @@ func TestRestoreRejectsNewerSnapshots(t *testing.T) {
 		source := log.replay(t)
 		for i, record := range recordsOf(t, source) {
 			records := recordsOf(t, source)
-			records[i] = append(record, byte(firstUnknownTag), 1)
-			check("unknown extension in "+recordNames[recordKind(record[0])], records)
+			records[i] = append(record, byte(encoding.FirstUnknownTag), 1)
+			check("unknown extension in "+recordNames[encoding.RecordKind(record[0])], records)
 		}
 	}
 	check("unknown record kind", append(recordsOf(t, table), []byte{200}))
-	table.globals.version = lockcmd.MaxSemanticsVersion + 1
+	locktable.StateOf(table).Globals.Version = lockcmd.MaxSemanticsVersion + 1
 	check("unknown semantics version", recordsOf(t, table))
 }

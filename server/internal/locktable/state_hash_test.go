@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"bytes"
@@ -8,34 +8,36 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // derivedFields lists the fields that are rebuilt on restore. All other fields must be encoded.
 var derivedFields = map[string][]string{
-	"globals": {},
-	"session": {
-		"ns", "owners", "dedup", "minDedupID", "maxDedupID", "waitsByID",
-		"waits", "grants", "timer", "queuedAcquires", "endItem", "tenant", "poolIndex", "holdingLinks",
+	"Globals": {},
+	"Session": {
+		"NS", "Owners", "Dedup", "MinDedupID", "maxDedupID", "WaitsByID",
+		"Waits", "Grants", "Timer", "QueuedAcquires", "EndItem", "Tenant", "PoolIndex", "HoldingLinks",
 	},
-	"dedupEntry":     {"grant", "links"},
-	"grant":          {"holds", "refs", "links", "ownerLinks"},
-	"grantExtras":    {"pendingConvert", "timers", "holdsByName"},
-	"request":        {"ns", "owner", "grant", "entries", "order", "label", "sessionLinks", "timer", "childLinks", "blockedIn", "unreviewed"},
-	"tombstone":      {"ns", "timer"},
-	"nonce":          {},
-	"deadlockReport": {},
-	"backlogItem":    {"session", "request", "tombstone"},
+	"DedupEntry":     {"Grant", "links"},
+	"Grant":          {"Holds", "refs", "Links", "ownerLinks"},
+	"GrantExtras":    {"PendingConvert", "timers", "HoldsByName"},
+	"Request":        {"NS", "Owner", "Grant", "Entries", "Order", "Label", "SessionLinks", "timer", "childLinks", "BlockedIn", "unreviewed"},
+	"Tombstone":      {"NS", "Timer"},
+	"Nonce":          {},
+	"DeadlockReport": {},
+	"BacklogItem":    {"Session", "Request", "Tombstone"},
 }
 
 // HF-10.5: changing any replicated field changes the record, and therefore the hash.
 func TestHashCoversEveryField(t *testing.T) {
-	for _, e := range []entity{
-		&globals{}, &session{}, &dedupEntry{session: &session{}, details: &dedupDetails{cause: &lockcmd.Cause{}}},
-		&grant{id: 100, owner: &owner{session: &session{}}, grantExtras: &grantExtras{operatorDeadline: operatorDeadline{notice: &lockcmd.ReleaseNotice{}}}},
-		&request{session: &session{}, cause: &lockcmd.Cause{}, inherited: operatorDeadline{notice: &lockcmd.ReleaseNotice{}}},
-		&tombstone{}, &nonce{}, &deadlockReport{}, &backlogItem{}, &storedPolicy{}, &storedToken{}, &frozenPrefix{},
-		&storedPlacement{}, &storedDirectoryRecord{},
+	for _, e := range []state.Entity{
+		&state.Globals{}, &state.Session{}, &state.DedupEntry{Session: &state.Session{}, Details: &state.DedupDetails{Cause: &lockcmd.Cause{}}},
+		&state.Grant{ID: 100, Owner: &state.Owner{Session: &state.Session{}}, GrantExtras: &state.GrantExtras{OperatorDeadline: state.OperatorDeadline{Notice: &lockcmd.ReleaseNotice{}}}},
+		&state.Request{Session: &state.Session{}, Cause: &lockcmd.Cause{}, Inherited: state.OperatorDeadline{Notice: &lockcmd.ReleaseNotice{}}},
+		&state.Tombstone{}, &state.Nonce{}, &state.DeadlockReport{}, &state.BacklogItem{}, &state.StoredPolicy{}, &state.StoredToken{}, &state.FrozenPrefix{},
+		&state.StoredPlacement{}, &state.StoredDirectoryRecord{},
 	} {
 		v := reflect.ValueOf(e).Elem()
 		name := v.Type().Name()
@@ -45,14 +47,14 @@ func TestHashCoversEveryField(t *testing.T) {
 		}
 		for i := range v.NumField() {
 			field := v.Type().Field(i)
-			if field.Name == "entityHeader" || skip[field.Name] {
+			if field.Name == "EntityHeader" || skip[field.Name] {
 				continue
 			}
 			t.Run(name+"."+field.Name, func(t *testing.T) {
 				for _, leaf := range leaves(t, writable(v.Field(i)), field.Name) {
-					before := e.encode(nil)
+					before := e.Encode(nil)
 					leaf.change()
-					if bytes.Equal(before, e.encode(nil)) {
+					if bytes.Equal(before, e.Encode(nil)) {
 						t.Errorf("changing %s does not change the encoding", leaf.path)
 					}
 				}
@@ -64,7 +66,7 @@ func TestHashCoversEveryField(t *testing.T) {
 // HF-10.5: a grant's claims are stored in its holds, which TestHashCoversEveryField does not reach.
 func TestHashCoversClaims(t *testing.T) {
 	hash := func(claims ...lockcmd.Claim) uint64 {
-		table := New()
+		table := locktable.New()
 		table.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: []lockcmd.Command{
 			&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: 60_000},
 			&lockcmd.Acquire{Caller: lockcmd.Caller{Session: 1}, Claims: claims},
@@ -125,19 +127,19 @@ func leaves(t *testing.T, v reflect.Value, path string) []leaf {
 		return append(leaves(t, v.Index(0), path+"[0]"), grow)
 	case reflect.Pointer:
 		switch p := v.Interface().(type) {
-		case *session: // encoded as its ID
-			return []leaf{{path, func() { p.id++ }}}
-		case *owner:
-			return []leaf{{path + ".session", func() { p.session.id++ }}, {path + ".key", func() { p.key += "x" }}}
-		case *lockcmd.ReleaseNotice, *dedupDetails, *lockcmd.Cause:
+		case *state.Session: // encoded as its ID
+			return []leaf{{path, func() { p.ID++ }}}
+		case *state.Owner:
+			return []leaf{{path + ".session", func() { p.Session.ID++ }}, {path + ".key", func() { p.Key += "x" }}}
+		case *lockcmd.ReleaseNotice, *state.DedupDetails, *lockcmd.Cause:
 			return leaves(t, v.Elem(), path)
 		case *lockcmd.Declaration:
 			v.Set(reflect.ValueOf(&lockcmd.Declaration{}))
 			return leaves(t, v.Elem(), path)
-		case *grantExtras:
+		case *state.GrantExtras:
 			var all []leaf
 			for i := range v.Elem().NumField() {
-				if name := v.Elem().Type().Field(i).Name; !slices.Contains(derivedFields["grantExtras"], name) {
+				if name := v.Elem().Type().Field(i).Name; !slices.Contains(derivedFields["GrantExtras"], name) {
 					all = append(all, leaves(t, writable(v.Elem().Field(i)), path+"."+name)...)
 				}
 			}

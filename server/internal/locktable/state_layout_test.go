@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -10,15 +10,17 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/encoding"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 // layoutSubjects returns an empty entity of each record kind, and an empty command of each kind that has a digest.
 func layoutSubjects() []any {
 	return []any{
-		&globals{}, &session{}, &dedupEntry{session: &session{}}, &grant{owner: &owner{session: &session{}}, grantExtras: &grantExtras{}},
-		&request{session: &session{}}, &tombstone{}, &nonce{}, &backlogItem{}, &deadlockReport{}, &storedPolicy{}, &storedToken{},
-		&frozenPrefix{}, &storedPlacement{}, &storedDirectoryRecord{},
+		&state.Globals{}, &state.Session{}, &state.DedupEntry{Session: &state.Session{}}, &state.Grant{Owner: &state.Owner{Session: &state.Session{}}, GrantExtras: &state.GrantExtras{}},
+		&state.Request{Session: &state.Session{}}, &state.Tombstone{}, &state.Nonce{}, &state.BacklogItem{}, &state.DeadlockReport{}, &state.StoredPolicy{}, &state.StoredToken{},
+		&state.FrozenPrefix{}, &state.StoredPlacement{}, &state.StoredDirectoryRecord{},
 		&lockcmd.OpenSession{}, &lockcmd.Acquire{}, &lockcmd.Release{}, &lockcmd.Convert{}, &lockcmd.Renew{},
 	}
 }
@@ -37,21 +39,26 @@ func TestGoldenLayout(t *testing.T) {
 	listedV1, listedV2 := fieldsIn(pathV1), fieldsIn(pathV2)
 	listed := slices.Concat(listedV1, listedV2, fieldsIn(pathV3))
 	var gotV1, gotV2, gotV3 strings.Builder
-	kinds := map[recordKind]bool{}
+	kinds := map[encoding.RecordKind]bool{}
 	for _, subject := range layoutSubjects() {
 		v := reflect.ValueOf(subject).Elem()
 		setters := map[string]func(reflect.Value, int){}
 		fields := collectSetters(v.Type(), v.Type().Name(), func(v reflect.Value) reflect.Value { return v }, setters)
+		for i, field := range fields { // exporting a name does not change the golden files
+			if at := slices.IndexFunc(listed, func(name string) bool { return strings.EqualFold(name, field) }); at >= 0 {
+				fields[i], setters[listed[at]] = listed[at], setters[field]
+			}
+		}
 		known := slices.DeleteFunc(slices.Clone(listed), func(field string) bool { return setters[field] == nil })
 		added := slices.DeleteFunc(fields, func(field string) bool { return slices.Contains(known, field) })
 		for i, field := range slices.Concat(known, added) {
 			setters[field](v, i+1)
-			var e encoder
-			if record, ok := subject.(entity); ok {
-				e.Encoder = record.encode(nil)
-				kinds[recordKind(e.Encoder[0])] = true
+			var e encoding.Encoder
+			if record, ok := subject.(state.Entity); ok {
+				e.Encoder = record.Encode(nil)
+				kinds[encoding.RecordKind(e.Encoder[0])] = true
 			} else {
-				e.digestInput(subject.(lockcmd.Command))
+				e.DigestInput(subject.(lockcmd.Command))
 			}
 			got := &gotV3
 			if slices.Contains(listedV1, field) {
@@ -62,7 +69,7 @@ func TestGoldenLayout(t *testing.T) {
 			fmt.Fprintf(got, "%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
 		}
 	}
-	for kind := recordGlobals; kind < firstUnknownRecord; kind++ {
+	for kind := encoding.RecordGlobals; kind < encoding.FirstUnknownRecord; kind++ {
 		if !kinds[kind] {
 			t.Errorf("layoutSubjects has no record of kind %d", kind)
 		}
@@ -73,7 +80,7 @@ func TestGoldenLayout(t *testing.T) {
 }
 
 // referenceFields are the fields by which a record refers to another entity.
-var referenceFields = map[string][]string{"session": {"id"}, "owner": {"session", "key"}}
+var referenceFields = map[string][]string{"Session": {"ID"}, "Owner": {"Session", "Key"}}
 
 // collectSetters adds a function for each scalar within a type, which sets it to a value that depends on n. It
 // returns their paths. locate finds the value of that type within the subject, and allocates it if necessary.
@@ -88,7 +95,7 @@ func collectSetters(
 		only := referenceFields[typ.Name()]
 		isReference := only != nil && strings.Contains(path, ".")
 		for field := range typ.Fields() {
-			isDerived := field.Name == "entityHeader" || slices.Contains(derivedFields[typ.Name()], field.Name)
+			isDerived := field.Name == "EntityHeader" || slices.Contains(derivedFields[typ.Name()], field.Name)
 			if !isDerived && (!isReference || slices.Contains(only, field.Name)) {
 				descend(field.Type, path+"."+field.Name, func(v reflect.Value) reflect.Value { return writable(v.FieldByIndex(field.Index)) })
 			}

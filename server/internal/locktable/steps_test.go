@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"bytes"
@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -76,9 +79,9 @@ func measureCPU(r *runner) (worst *time.Duration) {
 	r.apply = func(b lockcmd.Batch) lockcmd.Effects {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		start := threadTime()
+		start := tabletest.ThreadTime()
 		effects := r.Apply(b)
-		*worst = max(*worst, threadTime()-start)
+		*worst = max(*worst, tabletest.ThreadTime()-start)
 		return effects
 	}
 	return worst
@@ -122,7 +125,7 @@ func TestInterruptedWorkIsReproducible(t *testing.T) {
 			r.apply = applyWithTwin(t, r.Table, w)
 			r.run(append(w, burst{Op: opClose, Sessions: workloadSessions}))
 			r.run(workload{{Op: opAdvance, Wait: 10_000}})
-			if r.grantCount+r.waiterCount+len(r.tombstones) > 0 {
+			if locktable.StateOf(r.Table).GrantCount+locktable.StateOf(r.Table).WaiterCount+len(locktable.StateOf(r.Table).Tombstones) > 0 {
 				t.Fatalf("state remains after all sessions have ended:\n%#v", w)
 			}
 		}
@@ -132,10 +135,10 @@ func TestInterruptedWorkIsReproducible(t *testing.T) {
 // HF-12.1: a batch that could reuse a cache of the previous one counts the same steps after a restore.
 func TestStepsDoNotDependOnCaches(t *testing.T) {
 	// In each workload, the last two bursts need the same cache.
-	urgent := burst{Count: 1, Owner: "p", Wait: day, Priority: 1}
-	competitor := burst{Count: 1, Owner: "r", Root: "y", Declared: "x", Wait: day}
+	urgent := burst{Count: 1, Owner: "p", Wait: tabletest.Day, Priority: 1}
+	competitor := burst{Count: 1, Owner: "r", Root: "y", Declared: "x", Wait: tabletest.Day}
 	for name, w := range map[string]workload{
-		"rank hints": {{Count: 4, Owner: "w", PerOwner: 1, Wait: day}, urgent, urgent},
+		"rank hints": {{Count: 4, Owner: "w", PerOwner: 1, Wait: tabletest.Day}, urgent, urgent},
 		"summary":    {{Count: 1, Owner: "j", Root: "x", Declared: "y"}, competitor, competitor},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -148,19 +151,19 @@ func TestStepsDoNotDependOnCaches(t *testing.T) {
 
 // applyWithTwin returns a function that applies a batch to a table and to a follower that was just restored
 // from its snapshot, and compares them.
-func applyWithTwin(t *testing.T, table *Table, w workload) func(lockcmd.Batch) lockcmd.Effects {
+func applyWithTwin(t *testing.T, table *locktable.Table, w workload) func(lockcmd.Batch) lockcmd.Effects {
 	return func(b lockcmd.Batch) lockcmd.Effects {
-		twin, err := RestoreWithTuning(table.tuning, bytes.NewReader(table.snapshotBytes()))
+		twin, err := locktable.RestoreWithTuning(locktable.StateOf(table).Tuning, bytes.NewReader(tabletest.SnapshotBytes(table)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		want := table.Apply(b)
-		if err := table.CheckInvariants(); err != nil {
-			t.Fatalf("batch %d: %v\n%+v\n%#v", b.Index, err, table.tuning, w)
+		if err := invariant.Check(table); err != nil {
+			t.Fatalf("batch %d: %v\n%+v\n%#v", b.Index, err, locktable.StateOf(table).Tuning, w)
 		}
 		b.SkipBlockers = true
 		if got := twin.Apply(b); got.Steps != want.Steps || twin.Hash() != table.Hash() {
-			t.Fatalf("batch %d took %d steps after a restore, want %d and the same hash\n%+v\n%#v", b.Index, got.Steps, want.Steps, table.tuning, w)
+			t.Fatalf("batch %d took %d steps after a restore, want %d and the same hash\n%+v\n%#v", b.Index, got.Steps, want.Steps, locktable.StateOf(table).Tuning, w)
 		}
 		return want
 	}

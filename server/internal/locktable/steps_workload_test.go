@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"cmp"
@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
@@ -68,7 +71,7 @@ func namespaceOf(s lockcmd.SessionID) string { return []string{"one", "two"}[(s-
 
 // runner applies a workload to a table.
 type runner struct {
-	*Table
+	*locktable.Table
 	index    uint64
 	time     lockcmd.Millis
 	requests uint64
@@ -82,12 +85,12 @@ type runner struct {
 }
 
 func newRunner(tuning lockcmd.Tuning) *runner {
-	r := &runner{Table: NewWithTuning(tuning), granted: map[uint64]lockcmd.GrantID{}}
+	r := &runner{Table: locktable.NewWithTuning(tuning), granted: map[uint64]lockcmd.GrantID{}}
 	r.apply = r.Apply
 	rules := []policy.Rule{{Actions: []string{"lock"}, Namespace: policy.Wildcard}}
 	r.batch(&lockcmd.SetPolicy{Policy: policy.Document{Roles: []policy.Role{{Name: "all", Subjects: []string{"token:a", "token:b"}, Rules: rules}}}})
 	for s := lockcmd.SessionID(1); s <= workloadSessions; s++ {
-		if result := r.batch(&lockcmd.OpenSession{Principal: principalOf(s), Namespace: namespaceOf(s), TTL: day}).Results[0]; result.Session != s {
+		if result := r.batch(&lockcmd.OpenSession{Principal: principalOf(s), Namespace: namespaceOf(s), TTL: tabletest.Day}).Results[0]; result.Session != s {
 			panic(fmt.Sprintf("cannot open session %d: %+v", s, result))
 		}
 	}
@@ -276,7 +279,9 @@ var burstMutations = []func(b *burst, rng *rand.Rand, maxCount int){
 	},
 	func(b *burst, rng *rand.Rand, _ int) { b.Permits = oneOf[uint32](rng, 0, 0, 0, 0, 2, 64) },
 	func(b *burst, rng *rand.Rand, _ int) { b.Priority = oneOf[int32](rng, 0, 0, 1, -1) },
-	func(b *burst, rng *rand.Rand, _ int) { b.Wait = oneOf[lockcmd.Millis](rng, day, day, day, 5000, 0) },
+	func(b *burst, rng *rand.Rand, _ int) {
+		b.Wait = oneOf[lockcmd.Millis](rng, tabletest.Day, tabletest.Day, tabletest.Day, 5000, 0)
+	},
 	func(b *burst, rng *rand.Rand, _ int) {
 		b.Parents, b.Spread, b.Enclosing = oneOf(rng, 0, 0, 0, 1, 1, 4, 32, 256), rng.IntN(2) == 0, rng.IntN(2) == 0
 	},
@@ -314,9 +319,9 @@ func (w workload) mutated(rng *rand.Rand, maxCount int) workload {
 // one principal may have.
 func expensiveWorkloads(n int) map[string]workload {
 	holder := burst{Count: 1, Owner: "h", Root: "x", Mode: lockcmd.X}
-	waiters := burst{Count: n, Owner: "w", PerOwner: 1, Root: "x", Mode: lockcmd.X, Wait: day}
+	waiters := burst{Count: n, Owner: "w", PerOwner: 1, Root: "x", Mode: lockcmd.X, Wait: tabletest.Day}
 	rows := burst{Count: n, Owner: "w", PerOwner: 1, Root: "y", PerName: 1, Claims: 1, Mode: lockcmd.X}
-	table := burst{Count: 1, Owner: "h", Root: "y", Mode: lockcmd.X, Wait: day, Priority: 1}
+	table := burst{Count: 1, Owner: "h", Root: "y", Mode: lockcmd.X, Wait: tabletest.Day, Priority: 1}
 	deep := burst{Count: 32, Owner: "p", PerOwner: 1, Root: "y", Claims: 64, Depth: 30, Mode: lockcmd.S}
 	flat := burst{Count: 1, Owner: "h", Root: "x", Claims: 64, Mode: lockcmd.X}
 	with := func(b burst, change func(*burst)) burst {
@@ -326,8 +331,8 @@ func expensiveWorkloads(n int) map[string]workload {
 	most := func(b *burst) { b.Count = n - 4 }
 	return map[string]workload{
 		"nested try-acquires behind waiters": {
-			deep, flat, {Count: 1, Owner: "v", Root: "y", Claims: 1, Depth: 30, Mode: lockcmd.X, Wait: day},
-			with(flat, func(b *burst) { b.Count, b.Owner, b.PerOwner, b.Wait = n/32, "w", 1, day }),
+			deep, flat, {Count: 1, Owner: "v", Root: "y", Claims: 1, Depth: 30, Mode: lockcmd.X, Wait: tabletest.Day},
+			with(flat, func(b *burst) { b.Count, b.Owner, b.PerOwner, b.Wait = n/32, "w", 1, tabletest.Day }),
 			with(flat, func(b *burst) { b.Count, b.Owner, b.Parents = 64, "t", 32 }),
 		},
 		"enclosed waiters at a thaw": {
@@ -362,21 +367,21 @@ func expensiveWorkloads(n int) map[string]workload {
 		},
 		"owners with many waits": {
 			holder, with(table, func(b *burst) { b.Owner = "g" }), with(waiters, func(b *burst) { b.Count, b.PerOwner = n-4, n/2 }),
-			{Count: 1, Owner: "w", Root: "y", Mode: lockcmd.X, Wait: day}, with(waiters, func(b *burst) { b.Count, b.Owner = 1, "g" }),
+			{Count: 1, Owner: "w", Root: "y", Mode: lockcmd.X, Wait: tabletest.Day}, with(waiters, func(b *burst) { b.Count, b.Owner = 1, "g" }),
 		},
 		"semaphore victims at a thaw": {
 			with(waiters, func(b *burst) { b.Permits = uint32(n) }), {Op: opFreeze, Count: 1, Root: "x"},
 			with(waiters, func(b *burst) { b.Permits = uint32(n) }), {Op: opThaw, Count: 1, Root: "x"},
 		},
 		"declared jobs": {
-			{Count: 256, Owner: "j", PerOwner: 1, Root: "x", PerName: 1, Claims: 62, Permits: 32, Declared: "x", Wait: day},
-			{Count: 256, Owner: "j", PerOwner: 1, Root: "x", PerName: 1, Claims: 62, Permits: 32, Declared: "x", Wait: day, Session: sessionBlock},
+			{Count: 256, Owner: "j", PerOwner: 1, Root: "x", PerName: 1, Claims: 62, Permits: 32, Declared: "x", Wait: tabletest.Day},
+			{Count: 256, Owner: "j", PerOwner: 1, Root: "x", PerName: 1, Claims: 62, Permits: 32, Declared: "x", Wait: tabletest.Day, Session: sessionBlock},
 			{Op: opRelease, Count: 256}, {Op: opClose},
 		},
 	}
 }
 
-func simpleWaiters(tuning lockcmd.Tuning) int { return tuning.QueueSize / (waiterBaseSize + 1) }
+func simpleWaiters(tuning lockcmd.Tuning) int { return tuning.QueueSize / (state.WaiterBaseSize + 1) }
 
 // scaled returns the default tuning with the step allowance and the queue size divided by n.
 func scaled(n int) lockcmd.Tuning {

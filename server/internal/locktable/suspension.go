@@ -1,100 +1,19 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+import (
+	"cmp"
+	"slices"
 
-// Suspended requests (HF-4.13).
-//
-// A freeze, a move, the grace period and an unsafe declaration all hold a request back in
-// the same way. The request stays in the wait order, but its queue entries have the mode None. It therefore
-// keeps its place, has a wait limit and counts toward the limits, but blocks nothing and has no wait-for
-// edges. For example, with db frozen, A requests both db and cache, and then B requests cache:
-//
-//	lock    holders   queue
-//	cache   B X       A none
-//	db                A none
-//
-// Only suspensionOf decides whether a request is held back, and only setSuspension changes a waiter.
-
-// suspension is the reason why a request is held back. If several apply, it is the first in this list.
-type suspension uint8
-
-const (
-	notSuspended  suspension = iota
-	byFreeze                 // HF-28.7
-	byMove                   // HF-30.4, HF-30.5
-	byGracePeriod            // HF-23.3
-	byDeclaration            // deferred by the banker's algorithm (HF-29.7)
-
-	frozenV0 // see suspensionV0
-	frozenDeferredV0
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
-
-// requestInfo is what suspensionOf needs to know of an acquire or upgrade.
-type requestInfo struct {
-	owner       *owner
-	named       []lockcmd.Claim
-	parents     []lockcmd.GrantID
-	declaration *lockcmd.Declaration
-	arrival     lockcmd.Index
-	admission   admission
-	upgrade     bool
-}
-
-// admission tells suspensionOf what is known about the safety of a declared request (HF-29.7).
-type admission uint8
-
-const (
-	untested admission = iota
-	admitted
-	refused
-)
-
-// suspensionOf returns the reason to hold a request back.
-func (t *Table) suspensionOf(c *requestInfo) suspension {
-	s := c.owner.session
-	switch {
-	case t.isV0():
-		return t.suspensionV0(c)
-	case t.freezeCount > 0 && t.isFrozen(c):
-		return byFreeze
-	case len(t.draining) > 0 && t.isDrained(s, c.parents, c.declaration):
-		return byMove
-	case t.inGrace():
-		return byGracePeriod
-	case c.declaration == nil || c.admission == admitted:
-		return notSuspended
-	case c.admission == refused || !s.admits(c):
-		return byDeclaration
-	}
-	return notSuspended
-}
-
-func (r *request) isSuspended() bool { return r.suspension != notSuspended }
-
-func (r *request) isDeferred() bool {
-	return r.suspension == byDeclaration || r.suspension == frozenDeferredV0
-}
-
-// isAdmitted reports whether the request's claims count as allocated to its job.
-func (r *request) isAdmitted() bool { return r.suspension == notSuspended || r.suspension == frozenV0 }
-
-// info describes a waiter. Once a declared request has been tested, only admitDeferred tests it again.
-func (r *request) info() *requestInfo {
-	c := &requestInfo{owner: r.owner, named: r.named, parents: r.parents, declaration: r.Declaration, arrival: r.arrival, upgrade: r.converts != 0}
-	switch {
-	case r.isAdmitted():
-		c.admission = admitted
-	case r.isDeferred():
-		c.admission = refused
-	}
-	return c
-}
 
 // review brings a waiter's suspension up to date, and reports whether it has changed.
-func (t *Table) review(r *request) bool {
-	t.meter.add(1)
-	reason := t.suspensionOf(r.info())
-	if reason == r.suspension {
+func (t *Table) review(r *state.Request) bool {
+	t.state.Meter.Add(1)
+	reason := admit.SuspensionOf(t.state, admit.InfoOf(r))
+	if reason == r.Suspension {
 		return false
 	}
 	t.setSuspension(r, reason)
@@ -103,8 +22,8 @@ func (t *Table) review(r *request) bool {
 
 // startReview begins to review the waiters of a namespace after a freeze, a placement or the grace period
 // has changed. The caller must then serve the namespace, which completes the review.
-func (t *Table) startReview(ns *namespace) {
-	t.setReviewCursor(ns, ns.order.First)
+func (t *Table) startReview(ns *state.Namespace) {
+	t.state.SetReviewCursor(ns, ns.Order.First)
 	t.continueReview(ns)
 }
 
@@ -113,80 +32,114 @@ func (t *Table) startReview(ns *namespace) {
 const reviewGroupSize = 1 << 17
 
 // continueReview reviews waiters until it has changed a group of them.
-func (t *Table) continueReview(ns *namespace) {
-	r, end := ns.review, t.meter.steps+t.allowed.limit/8
-	for group := max(1, reviewGroupSize/max(1, ns.queueSize.total)); r != nil && group > 0 && t.meter.steps <= end; r = r.order.Next {
-		if t.review(r) && !t.isV0() {
+func (t *Table) continueReview(ns *state.Namespace) {
+	r, end := ns.Review, t.state.Meter.Steps+t.allowed.limit/8
+	for group := max(1, reviewGroupSize/max(1, ns.QueueSize.Total)); r != nil && group > 0 && t.state.Meter.Steps <= end; r = r.Order.Next {
+		if t.review(r) && !t.state.IsV0() {
 			group--
 		}
 	}
-	t.setReviewCursor(ns, r)
-}
-
-// setReviewCursor records where the namespace's review continues. r is nil at its end.
-func (t *Table) setReviewCursor(ns *namespace, r *request) {
-	if old := ns.review; old != nil {
-		t.store.touch(old.header())
-		old.reviewNext = false
-	}
-	if r != nil {
-		t.store.touch(r.header())
-		r.reviewNext = true
-	}
-	ns.review = r
+	t.state.SetReviewCursor(ns, r)
 }
 
 // reviewAndServe is startReview for a command.
 func (t *Table) reviewAndServe(namespace string) {
-	if ns := t.namespaces[namespace]; ns != nil {
+	if ns := t.state.Namespaces[namespace]; ns != nil {
 		t.startReview(ns)
 		t.grantWaitersOrDefer(ns)
 	}
 }
 
 // setSuspension suspends or resumes a waiter without moving it.
-func (t *Table) setSuspension(r *request, reason suspension) {
-	t.store.touch(r.header())
-	t.meter.add(entitySteps + entrySteps*len(r.entries))
-	t.wakeBehind(r)
+func (t *Table) setSuspension(r *state.Request, reason state.Suspension) {
+	t.state.Store.Touch(r.Header())
+	t.state.Meter.Add(state.EntitySteps + state.EntrySteps*len(r.Entries))
+	t.state.WakeBehind(r)
 	if r.Declaration != nil {
-		r.uncountInJob()
+		r.UncountInJob()
 	}
-	for i := range r.entries {
-		r.entries[i].unlinkMode()
+	for i := range r.Entries {
+		r.Entries[i].UnlinkMode()
 	}
-	r.suspension = reason
-	for i := range r.entries {
-		r.entries[i].linkMode()
+	r.Suspension = reason
+	for i := range r.Entries {
+		r.Entries[i].LinkMode()
 	}
 	if r.Declaration != nil {
-		r.countInJob().update(r.owner, 0, 0)
+		r.CountInJob().Update(r.Owner, 0, 0)
 	}
-	t.noteWaiter(r)
-	if !r.isSuspended() {
-		r.ns.wokenRequests = append(r.ns.wokenRequests, r)
-		r.ns.markSuspect(r.owner)
+	t.state.NoteWaiter(r)
+	if !r.IsSuspended() {
+		r.NS.WokenRequests = append(r.NS.WokenRequests, r)
+		r.NS.MarkSuspect(r.Owner)
 	}
 }
 
-// suspensionBlockers returns the blockers of a suspended request and their total number (HF-4.13).
-func (r *request) suspensionBlockers() (blockers []lockcmd.Blocker, total int) {
-	t, first := r.ns.t, r.named[0]
-	only := lockcmd.Blocker{Kind: lockcmd.Frozen, Name: first.Name, Mode: first.Mode}
-	//exhaustive:enforce
-	switch r.suspension {
-	case notSuspended:
-		return nil, 0
-	case byFreeze, frozenV0, frozenDeferredV0:
-		if c, f := t.firstFreeze(r.ns.name, r.named...); f != nil { // nil until a thaw's review reaches r
-			only.Name, only.Mode, only.Reason = c.Name, c.Mode, f.Reason
-		}
-	case byMove:
-		only.ForMove = true
-	case byGracePeriod:
-		only.Kind, only.Mode, only.Remaining, only.Grace = lockcmd.GracePeriod, lockcmd.X, t.GraceRemaining(), t.GraceCause()
-	case byDeclaration:
-		return r.competitors()
+// A deferred request is suspended (admit/suspension.go) until the safety test admits it.
+
+// admitDeferred examines the deferred requests at the end of a batch, until none can be admitted (HF-29.7).
+// It skips the namespaces in which the result cannot have changed. Every round but the last admits a
+// request or completes backlog work, and none does so once the backlog's steps are spent.
+func (t *Table) admitDeferred() {
+	if t.state.IsV0() {
+		t.admitDeferredV0()
+		return
 	}
-	return []lockcmd.Blocker{only}, 1
+	for t.drainBacklog(); len(t.state.AdmissionDue) > 0; t.drainBacklog() {
+		due := t.state.AdmissionDue
+		t.state.AdmissionDue = nil
+		slices.SortFunc(due, func(a, b *state.Namespace) int { return cmp.Compare(a.Name, b.Name) })
+		for _, ns := range due {
+			ds := &ns.Declarations
+			changed := ds.Changed
+			ds.Changed, ds.Due = false, false
+			if len(ds.Deferred) == 0 || t.restartScan(state.ResumeKey{Kind: state.ItemAdmit, Namespace: ns.Name}) {
+				continue
+			}
+			if next, done := t.examineDeferred(ns, lockcmd.Index{}, changed); !done {
+				t.resumeLater(ns, &state.BacklogItem{Kind: state.ItemAdmit, Arrival: next})
+			}
+		}
+	}
+}
+
+// examineDeferred examines the deferred requests that arrived at from or later. If it runs out of steps, it
+// returns the arrival of the next one.
+func (t *Table) examineDeferred(ns *state.Namespace, from lockcmd.Index, changed bool) (next lockcmd.Index, done bool) {
+	ds := &ns.Declarations
+	if !t.hasBacklogSteps() {
+		return from, false
+	}
+	var stalled map[*state.Job]bool
+	t.backlogWork(func() { stalled = admit.StalledJobs(ds, t.state.Meter) })
+	for i, d := range slices.Clone(ds.Deferred[ds.DeferredIndex(from):]) {
+		if i > 0 && !t.hasBacklogSteps() {
+			return d.Arrival, false
+		}
+		t.backlogWork(func() {
+			t.state.Meter.Add(1)
+			if !d.IsQueued() || d.Dropped || !d.IsDeferred() { // an earlier admission has ended it
+				return
+			}
+			if stalled[d.Job] && admit.IsExposed(d) || (changed || ds.Changed) && admit.Admits(ds, d.Job, t.state.ExpandClaims(d.Named), d.Arrival) {
+				t.admit(d.Request)
+			}
+		})
+	}
+	return lockcmd.Index{}, true
+}
+
+// admit resumes a deferred request and requeues it by rank.
+func (t *Table) admit(r *state.Request) {
+	t.startSearch()
+	if r.Suspension == state.FrozenDeferredV0 {
+		t.setSuspension(r, state.FrozenV0)
+	} else {
+		t.setSuspension(r, state.NotSuspended)
+	}
+	t.state.Dequeue(r)
+	t.enqueue(r)
+	t.countOvertakes(r, nil)
+	t.promoteStarved(r.NS)
+	t.grantWaitersOrDefer(r.NS)
 }

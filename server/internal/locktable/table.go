@@ -1,12 +1,13 @@
 package locktable
 
 import (
+	"cmp"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/slab"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/waitgraph"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/deadlock"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/encoding"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -17,83 +18,24 @@ const endedSessionRetention lockcmd.Millis = 600_000
 // Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
 // exclusive access, while views and simple accessors may run concurrently with each other.
 type Table struct {
-	tuning  lockcmd.Tuning
-	store   entityStore
-	globals globals
+	state    *state.State
+	detector *deadlock.Detector
 
-	sessions        map[lockcmd.SessionID]*session // includes retained ended sessions
-	nonces          map[nonceKey]*nonce
-	tombstones      map[lockcmd.GrantID]*tombstone
-	namespaces      map[string]*namespace
-	namespaceSeq    uint64
-	restoring       bool // new locks are added to the name index in bulk later
-	locks           slab.Slab[lockRef, lock]
-	holds           slab.Slab[holdRef, hold]
-	holdGroups      slab.Slab[ownerHoldsRef, ownerHolds]
-	owners          slab.Slab[ownerRef, *owner]
-	accounts        [lockcmd.ScopeCount]map[string]*account // by namespace, and by principal
-	memory          lockcmd.MemoryUsage
-	deadlines       timerHeap
-	purgeQueue      fifo[*session] // ended sessions that still have deduplication entries
-	endedSessions   fifo[*session] // in eviction order
-	cancelledNonces fifo[*nonce]   // in eviction order
-	backlog         backlog
-	reports         fifo[*deadlockReport]
-	reportBytes     int // sum over reports
+	// The current batch.
+	budget         int // remaining units of Tuning.BatchWork
+	allowed        allowances
+	skipBlockers   bool
+	evictionsDone  bool
+	provedRevert   bool
+	results        []lockcmd.Result
+	events         []lockcmd.Event
+	orders         []lockcmd.LockOrder
+	result         *lockcmd.Result     // result of the current command
+	currentRequest *state.Request      // if this request finishes, its outcome becomes the result
+	converted      *lockcmd.HoldRecord // Event.Before of the next event; set by setClaim
 
-	policy       *storedPolicy           // nil until the first lockcmd.SetPolicy
-	admission    *lockcmd.AdmissionState // replaced whenever the policy, tokens or placements change
-	hasByteQuota bool                    // the policy limits the bytes of some tenant
-
-	freezes     map[string][]*frozenPrefix // by namespace; sorted by prefix
-	freezeCount int
-	listeners   listenerIndex
-
-	deadlineIndex *sortedSet[deadlineKey]
-
-	placements map[string]*storedPlacement       // by namespace
-	draining   map[string]lockcmd.PlacementState // the namespaces that are Draining or Revoking
-
-	catalog      *catalog.Catalog // API tokens and directory records
-	catalogStore catalogStore
-
-	lockIndex  hashindex.Index // by namespace and name
-	grantIndex hashindex.Index // by ID; excludes ended grants
-	dedupIndex hashindex.Index // by session and request ID
-	holdIndex  hashindex.Index // by lock and owner; see groupBit
-
-	grantCount  int // including ending grants
-	waiterCount int // queued requests
-
-	// State of the current batch.
-	at                lockcmd.Index // position of the current command
-	budget            int           // remaining units of Tuning.BatchWork
-	meter             *meter        // nil outside Apply
-	allowed           allowances
-	batchVersion      uint32 // see versionFor
-	skipBlockers      bool
-	evictionsDone     bool
-	provedRevert      bool
-	results           []lockcmd.Result
-	events            []lockcmd.Event
-	orders            []lockcmd.LockOrder
-	result            *lockcmd.Result     // result of the current command
-	currentRequest    *request            // if this request finishes, its outcome becomes the result
-	converted         *lockcmd.HoldRecord // Event.Before of the next event; set by setClaim
-	suspectNamespaces []*namespace        // see resolveRemainingDeadlocks
-	admissionDue      []*namespace        // see admitDeferred
-
-	// Caches and scratch space.
-	claimBuf      []lockcmd.Claim // see expandClaims
-	heldBuf       []lockcmd.Claim // see heldClaims
-	lockBuf       []*lock         // see findAll
-	digestBuf     encoder
-	claimArena    []lockcmd.Claim // see allocClaims
-	cachedSession *session
-	cachedAccess  senderAccess
-	scan          grantScan
-	graph         waitForGraph
-	search        waitgraph.Search[*owner]
+	digestBuf  encoding.Encoder
+	claimArena []lockcmd.Claim // see allocClaims
 }
 
 // New returns an empty table.
@@ -101,42 +43,18 @@ func New() *Table { return NewWithTuning(lockcmd.DefaultTuning) }
 
 // NewWithTuning returns an empty table with custom tuning. It is intended for tests.
 func NewWithTuning(tuning lockcmd.Tuning) *Table {
-	t := newTable(tuning)
-	t.globals.limits = lockcmd.DefaultLimits
-	t.globals.version = lockcmd.InitialVersion
-	t.store.add(&t.globals)
-	t.store.flushDirty(0)
+	t := newTable(state.New(tuning))
+	t.state.Globals.Limits = lockcmd.DefaultLimits
+	t.state.Globals.Version = lockcmd.InitialVersion
+	t.state.Store.Add(&t.state.Globals)
+	t.state.Store.FlushDirty(0)
 	return t
 }
 
-func newTable(tuning lockcmd.Tuning) *Table {
-	t := &Table{
-		tuning:     tuning,
-		sessions:   map[lockcmd.SessionID]*session{},
-		nonces:     map[nonceKey]*nonce{},
-		tombstones: map[lockcmd.GrantID]*tombstone{},
-		backlog:    backlog{byNamespace: map[string]*backlogQueue{}, resumable: map[resumeKey]*backlogItem{}, changed: map[string]bool{}},
-		namespaces: map[string]*namespace{},
-		accounts:   [lockcmd.ScopeCount]map[string]*account{{}, {}},
-		admission:  lockcmd.NewAdmissionState(),
-		freezes:    map[string][]*frozenPrefix{},
-		placements: map[string]*storedPlacement{},
-		draining:   map[string]lockcmd.PlacementState{},
-		listeners:  listenerIndex{map[listenerKey]*listenersByID{}, map[listenerKey]bool{}},
+func newTable(st *state.State) *Table { return &Table{state: st, detector: deadlock.NewDetector(st)} }
 
-		deadlineIndex: newDeadlineIndex(),
-	}
-	t.catalogStore = catalogStore{t, map[string]*storedToken{}, map[string]*storedDirectoryRecord{}}
-	t.catalog = catalog.New(&t.catalogStore, tuning.Tokens)
-	t.publishTokens()
-	t.lockIndex.HashOf = func(n uint32) uint32 { return t.locks.At(lockRef(n)).hash }
-	t.grantIndex.HashOf = func(n uint32) uint32 { return grantHash(t.store.grants.At(grantRef(n)).id) }
-	t.dedupIndex.HashOf = t.hashOfDedupEntry
-	t.graph.t = t
-	t.search.Graph = &t.graph
-	t.holdIndex.HashOf = t.hashOfHold
-	return t
-}
+// StateOf gives packages view and invariant access to a table's state. Nothing else may call it.
+func StateOf(t *Table) *state.State { return t.state }
 
 // Apply executes one batch in the order of HF-2.8:
 //
@@ -147,29 +65,29 @@ func newTable(tuning lockcmd.Tuning) *Table {
 // The caller must have validated names, modes and ranges, and must not pass a batch whose Version
 // exceeds lockcmd.MaxSemanticsVersion.
 func (t *Table) Apply(b lockcmd.Batch) lockcmd.Effects {
-	admissionBefore := t.admission
-	t.at = lockcmd.Index{Entry: b.Index}
-	t.budget = t.tuning.BatchWork
+	admissionBefore := t.state.Admission
+	t.state.At = lockcmd.Index{Entry: b.Index}
+	t.budget = t.state.Tuning.BatchWork
 	t.startCounting()
 	t.events, t.orders, t.skipBlockers = t.events[:0], t.orders[:0], b.SkipBlockers
-	t.store.touch(t.globals.header())
-	t.globals.index = b.Index
+	t.state.Store.Touch(t.state.Globals.Header())
+	t.state.Globals.Index = b.Index
 	t.activateVersion(&b)
-	t.batchVersion, t.provedRevert = t.versionFor(&b), false
+	t.state.BatchVersion, t.provedRevert = t.versionFor(&b), false
 	t.advanceTime(b.Stamp, b.Commands)
 	t.drainBacklog()
 	t.resolveRemainingDeadlocks()
 	results := t.resultBuffer(len(b.Commands))
 	for i, c := range b.Commands {
-		t.at.Offset = uint32(i)
+		t.state.At.Offset = uint32(i)
 		results[i] = lockcmd.Result{}
 		t.result = &results[i]
-		if c.MinVersion() > t.batchVersion {
+		if c.MinVersion() > t.state.BatchVersion {
 			t.reject(lockcmd.InvalidVersion)
-		} else if !t.globals.sharding.Enabled() || t.requireServed(c) {
+		} else if !t.state.Globals.Sharding.Enabled() || t.require(admit.Served(t.state, c)) {
 			t.execute(c)
 		}
-		t.result.At = t.at
+		t.result.At = t.state.At
 		t.drainBacklog()
 		t.finalizeResult()
 	}
@@ -179,16 +97,16 @@ func (t *Table) Apply(b lockcmd.Batch) lockcmd.Effects {
 	t.finishBacklog()
 	t.takeSuspectNamespaces()
 	t.refreshFirstTimer()
-	t.meter = nil
+	t.state.Meter = nil
 	t.purgeEndedSessions()
-	t.store.flushDirty(maxDirty)
+	t.state.Store.FlushDirty(state.MaxDirty)
 	effects := lockcmd.Effects{
-		Index: b.Index, Time: t.globals.time, Results: results, Events: t.events, Orders: t.orders,
-		Backlog: t.hasBacklog() || t.hasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.steps,
-		Grace: t.GraceCause(), ProvedRevert: t.provedRevert, Version: t.globals.version,
+		Index: b.Index, Time: t.state.Globals.Time, Results: results, Events: t.events, Orders: t.orders,
+		Backlog: t.state.HasBacklog() || t.state.HasDueTimer() || !t.evictionsDone, Steps: t.allowed.work.Steps,
+		Grace: t.state.GraceCause(), ProvedRevert: t.provedRevert, Version: t.state.Globals.Version,
 	}
-	if t.admission != admissionBefore {
-		effects.Admission = t.admission
+	if t.state.Admission != admissionBefore {
+		effects.Admission = t.state.Admission
 	}
 	return effects
 }
@@ -206,13 +124,13 @@ func (t *Table) resultBuffer(n int) []lockcmd.Result {
 // finalizeResult updates the queue position and session deadline in the result, because the grants
 // and deadlock resolution that followed the command may have changed them.
 func (t *Table) finalizeResult() {
-	if r := t.currentRequest; r != nil && !r.dropped {
+	if r := t.currentRequest; r != nil && !r.Dropped {
 		t.setQueued(r)
 	}
 	t.currentRequest = nil
 	if t.result.SessionDeadline > 0 {
 		t.result.SessionDeadline = 0
-		t.setResultSession(t.session(t.result.Session))
+		t.setResultSession(t.state.Session(t.result.Session))
 	}
 }
 
@@ -224,32 +142,98 @@ func (t *Table) reject(reason lockcmd.Rejection) {
 
 // bootstrap sets the cluster's identity and its first token. Later Bootstrap commands have no effect.
 func (t *Table) bootstrap(c *lockcmd.Bootstrap) {
-	if t.globals.clusterID == "" {
-		t.globals.clusterID = strings.Clone(c.ClusterID)
-		t.globals.sessionKey = c.SessionKey
-		t.globals.tokenCounter = max(t.globals.tokenCounter, c.TokenFloor)
+	if t.state.Globals.ClusterID == "" {
+		t.state.Globals.ClusterID = strings.Clone(c.ClusterID)
+		t.state.Globals.SessionKey = c.SessionKey
+		t.state.Globals.TokenCounter = max(t.state.Globals.TokenCounter, c.TokenFloor)
 	}
 	t.succeed()
 }
 
 func (t *Table) emit(e lockcmd.Event) {
-	t.meter.add(eventSteps + len(e.Claims) + len(e.Cycle))
-	e.At = t.at
+	t.state.Meter.Add(state.EventSteps + len(e.Claims) + len(e.Cycle))
+	e.At = t.state.At
 	e.Before, t.converted = t.converted, nil
 	t.events = append(t.events, e)
 }
 
 // ClusterID returns the cluster's ID, or "" before Bootstrap.
-func (t *Table) ClusterID() string { return t.globals.clusterID }
+func (t *Table) ClusterID() string { return t.state.Globals.ClusterID }
 
 // Epoch returns the epoch of the last recovery, or 0.
-func (t *Table) Epoch() uint32 { return t.globals.epoch }
+func (t *Table) Epoch() uint32 { return t.state.Globals.Epoch }
 
 // Time returns the cluster time of the last batch.
-func (t *Table) Time() lockcmd.Millis { return t.globals.time }
+func (t *Table) Time() lockcmd.Millis { return t.state.Globals.Time }
 
 // Index returns the Raft index of the last batch.
-func (t *Table) Index() uint64 { return t.globals.index }
+func (t *Table) Index() uint64 { return t.state.Globals.Index }
 
 // SemanticsVersion returns the active semantics version.
-func (t *Table) SemanticsVersion() uint32 { return t.globals.version }
+func (t *Table) SemanticsVersion() uint32 { return t.state.Globals.Version }
+
+// AdmissionState returns the current policy and API tokens.
+func (t *Table) AdmissionState() *lockcmd.AdmissionState { return t.state.Admission }
+
+// Hash returns the state hash, which replicas compare to detect divergence (HF-10.5). It is the sum
+// of the xxHash of every record. Hash rehashes recently modified entities, so it needs the same
+// exclusive access as Apply.
+func (t *Table) Hash() uint64 {
+	t.state.Store.FlushDirty(0)
+	return t.state.Store.Hash
+}
+
+// Usage returns the usage of a namespace or principal.
+func (t *Table) Usage(scope lockcmd.QuotaScope, name string) lockcmd.Usage {
+	if a := t.state.Accounts[scope][name]; a != nil {
+		return a.Usage
+	}
+	return lockcmd.Usage{}
+}
+
+// Status returns the table's counters and settings.
+func (t *Table) Status() Status {
+	sessions := 0
+	for _, a := range t.state.Accounts[lockcmd.PrincipalScope] {
+		sessions += int(a.Sessions)
+	}
+	return Status{
+		ClusterID: t.state.Globals.ClusterID, Index: t.state.Globals.Index, Time: t.state.Globals.Time, Epoch: t.state.Globals.Epoch,
+		SemanticsVersion: t.state.Globals.Version, Sessions: sessions, Grants: t.state.GrantCount, Waiting: t.state.WaiterCount,
+		Limits: t.state.Globals.Limits, MemoryFull: t.state.Globals.MemoryFull, GraceRemaining: t.state.GraceRemaining(),
+		Freezes: t.state.FreezeCount, Memory: t.state.Memory, Capacity: t.state.Globals.Capacity, GraceCause: t.state.GraceCause(),
+	}
+}
+
+// Status summarizes the table.
+type Status struct {
+	ClusterID        string
+	Index            uint64
+	Time             lockcmd.Millis
+	Epoch            uint32
+	SemanticsVersion uint32
+	Sessions         int
+	Grants           int
+	Waiting          int
+	Freezes          int
+	Limits           lockcmd.Limits
+	MemoryFull       bool
+	Memory           lockcmd.MemoryUsage
+	Capacity         lockcmd.Capacity
+	GraceRemaining   lockcmd.Millis
+	GraceCause       lockcmd.GraceCause
+}
+
+// require reports whether a check has passed. Otherwise it makes the rejection the result of the current command.
+func (t *Table) require(no *admit.Rejection) bool {
+	if no != nil {
+		t.rejectWith(no)
+	}
+	return no == nil
+}
+
+func (t *Table) rejectWith(no *admit.Rejection) {
+	t.reject(no.Reason)
+	r := t.result
+	r.Cause, r.Name, r.Limit, r.Quota, r.Namespace = no.Cause, no.Name, no.Limit, no.Quota, cmp.Or(no.Namespace, r.Namespace)
+}

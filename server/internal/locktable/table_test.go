@@ -1,4 +1,4 @@
-package locktable
+package locktable_test
 
 import (
 	"fmt"
@@ -6,14 +6,18 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/hashindex"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/tabletest"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // A command's strings may point into its log entry, so retaining a short name could pin megabytes.
 func TestApplyCopiesCommandStrings(t *testing.T) {
-	table := New()
+	table := locktable.New()
 	text := []byte("system:admin,namespace,metadata,nonce,owner,a/b,granted,cluster,queue,reason,system:admins,token:id,lock")
 	at := 0
 	next := func() string { // returns the next word, aliasing text
@@ -56,17 +60,17 @@ func TestApplyCopiesCommandStrings(t *testing.T) {
 		}
 	}
 	events := fmt.Sprint(effects.Events)
-	dump, hash := table.Dump()+table.String(), table.Hash()
+	dump, hash := view.Dump(table)+view.DumpLocks(table), table.Hash()
 	for i := range text {
 		text[i] = '!'
 	}
-	if now := table.Dump() + table.String(); now != dump {
+	if now := view.Dump(table) + view.DumpLocks(table); now != dump {
 		t.Errorf("overwriting the command strings changed the state from\n%s\nto\n%s", dump, now)
 	}
 	if now := fmt.Sprint(effects.Events); now != events {
 		t.Errorf("overwriting the command strings changed the events from\n%s\nto\n%s", events, now)
 	}
-	if err := table.CheckInvariants(); err != nil {
+	if err := invariant.Check(table); err != nil {
 		t.Error(err)
 	}
 	if table.Hash() != hash {
@@ -76,12 +80,12 @@ func TestApplyCopiesCommandStrings(t *testing.T) {
 
 // Indexes can resize in the middle of a command, so the hash callbacks must be valid at all times.
 func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
-	const grants, sessions = 3 * manyGrants, 24
-	f := newFixture(sessions)
+	const grants, sessions = 3 * tabletest.ManyGrants, 24
+	f := tabletest.NewFixture(sessions)
 	rng := rand.New(rand.NewPCG(1, 2))
 	caller := func(i int) lockcmd.Caller { // sparse request IDs
-		f.requests[i%sessions+1] += 1 << 20
-		return lockcmd.Caller{Session: lockcmd.SessionID(i%sessions + 1), Request: f.requests[i%sessions+1]}
+		f.Requests[i%sessions+1] += 1 << 20
+		return lockcmd.Caller{Session: lockcmd.SessionID(i%sessions + 1), Request: f.Requests[i%sessions+1]}
 	}
 	var releases []*lockcmd.Release
 	for i := range grants {
@@ -90,14 +94,14 @@ func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
 			owner = fmt.Sprint("shared ", i%300)
 		}
 		name := fmt.Sprintf("t%d/%d/%d", i%7, i%1009, i)
-		r := f.apply([]lockcmd.Command{&lockcmd.Acquire{Caller: caller(i), Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}}}).Results[0]
+		r := f.Send([]lockcmd.Command{&lockcmd.Acquire{Caller: caller(i), Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: lockcmd.X}}}}).Results[0]
 		if r.Outcome != lockcmd.Granted {
 			t.Fatalf("acquire %d returned %v", i, r)
 		}
 		releases = append(releases, &lockcmd.Release{Grant: r.Grant.ID})
 	}
 	for name, x := range map[string]*hashindex.Index{
-		"locks": &f.lockIndex, "grants": &f.grantIndex, "dedup": &f.dedupIndex, "holds": &f.holdIndex,
+		"locks": &f.State().LockIndex, "grants": &f.State().GrantIndex, "dedup": &f.State().DedupIndex, "holds": &f.State().HoldIndex,
 	} {
 		if x.Len() < 9216 { // enough to grow each of the 256 shards twice
 			t.Errorf("%s index has only %d entries", name, x.Len())
@@ -105,16 +109,16 @@ func TestIndexesGrowAndShrinkWithTheTable(t *testing.T) {
 	}
 	for n, i := range rng.Perm(grants) {
 		if n%(grants/3) == 0 || n == grants-100 {
-			if err := f.CheckInvariants(); err != nil {
+			if err := invariant.Check(f.Table); err != nil {
 				t.Fatalf("after %d releases: %v", n, err)
 			}
 		}
 		releases[i].Caller = caller(i)
-		if r := f.apply([]lockcmd.Command{releases[i]}).Results[0]; r.Outcome != lockcmd.Done {
+		if r := f.Send([]lockcmd.Command{releases[i]}).Results[0]; r.Outcome != lockcmd.Done {
 			t.Fatalf("release %d returned %v", i, r)
 		}
 	}
-	if remaining := f.lockIndex.Len() + f.grantIndex.Len() + f.holdIndex.Len(); remaining != 0 {
+	if remaining := f.State().LockIndex.Len() + f.State().GrantIndex.Len() + f.State().HoldIndex.Len(); remaining != 0 {
 		t.Errorf("%d index entries remain", remaining)
 	}
 }

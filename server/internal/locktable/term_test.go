@@ -1,19 +1,20 @@
-package locktable
+package locktable_test
 
 import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
 const microsPerDay = 86_400_000_000
 
 // termTable is a table with a session key, whose terms start at a number of days after the year 2027 began.
-type termTable struct{ *Table }
+type termTable struct{ *locktable.Table }
 
 func newTermTable(key uint64) termTable {
-	table := termTable{New()}
+	table := termTable{locktable.New()}
 	table.run(&lockcmd.Bootstrap{ClusterID: "c", SessionKey: key})
 	return table
 }
@@ -52,7 +53,7 @@ func TestGuessedSessionsProveNothing(t *testing.T) {
 	known := table.term(0)
 	table.term(3000)
 	for i := range 50_000 {
-		id := lockcmd.SessionID(sessionIDBit | random.Uint64()>>2)
+		id := lockcmd.SessionID(locktable.SessionIDBit | random.Uint64()>>2)
 		if i < 64 {
 			id = known ^ 1<<i // mistyped
 		}
@@ -60,7 +61,7 @@ func TestGuessedSessionsProveNothing(t *testing.T) {
 			t.Fatalf("guess %d, session %d, was taken for a proof", i, id)
 		}
 	}
-	next := table.globals.sessionsOpened + 1
+	next := locktable.StateOf(table.Table).Globals.SessionsOpened + 1
 	if table.run(&lockcmd.RenewSession{Session: table.NthSessionID(next + microsPerDay)}).ProvedRevert {
 		t.Error("the margin has not shrunk")
 	}

@@ -1,9 +1,10 @@
-package locktable
+package locktable_test
 
 import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -24,7 +25,7 @@ func TestBootstrapFloor(t *testing.T) {
 			t.Fatal(err)
 		}
 		floor, ok := lockcmd.BootstrapFloor(now.UnixMicro())
-		table := New()
+		table := locktable.New()
 		table.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "c", TokenFloor: floor}}})
 		if floor != want || ok != (want != lowest) || table.MinNextEpoch() > lockcmd.MaxEpoch {
 			t.Errorf("%s: got floor %d (%t) and next epoch %d, want floor %d", clock, floor, ok, table.MinNextEpoch(), want)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -177,7 +178,7 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 	case "show":
 		s.deadlines = in.next() == "deadlines"
 	case "print":
-		for line := range strings.SplitSeq(s.ensureTable().String(), "\n") {
+		for line := range strings.SplitSeq(view.DumpLocks(s.ensureTable()), "\n") {
 			if strings.TrimSpace(line) != "" {
 				out = append(out, strings.TrimRight(line, " "))
 			}
@@ -256,7 +257,7 @@ func (s *script) apply(stamp lockcmd.Millis, commands []lockcmd.Command) ([]stri
 	if !s.quiet {
 		var err error
 		if s.table, err = s.mode.afterEntry(s.table); err != nil {
-			return nil, fmt.Errorf("after entry %d: %w\n%s", s.index, err, s.table)
+			return nil, fmt.Errorf("after entry %d: %w\n%s", s.index, err, view.DumpLocks(s.table))
 		}
 	}
 	if a, b := s.table.Hash(), s.replica.Hash(); a != b {

@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // snapshotMode replaces the table with a restored copy after every entry. It also keeps a snapshot
@@ -16,7 +18,7 @@ type snapshotMode struct {
 }
 
 type pending struct {
-	snapshot *locktable.Snapshot
+	snapshot locktable.Snapshot
 	hash     uint64
 }
 
@@ -26,7 +28,7 @@ func (k *snapshotMode) make(tuning lockcmd.Tuning) *locktable.Table {
 }
 
 func (k *snapshotMode) afterEntry(t *locktable.Table) (*locktable.Table, error) {
-	if err := t.CheckInvariants(); err != nil {
+	if err := invariant.Check(t); err != nil {
 		return t, err
 	}
 	if p, ok := k.open[t]; ok {
@@ -36,21 +38,21 @@ func (k *snapshotMode) afterEntry(t *locktable.Table) (*locktable.Table, error) 
 			return t, fmt.Errorf("restore snapshot taken before the entry: %w", err)
 		}
 		if before.Hash() != p.hash {
-			return t, fmt.Errorf("open snapshot contains later changes:\n%s", before.Dump())
+			return t, fmt.Errorf("open snapshot contains later changes:\n%s", view.Dump(before))
 		}
 	}
 	back, err := k.restore(t.Snapshot())
 	if err != nil {
 		return t, fmt.Errorf("restore: %w", err)
 	}
-	if a, b := t.Dump(), back.Dump(); a != b || t.Hash() != back.Hash() {
+	if a, b := view.Dump(t), view.Dump(back); a != b || t.Hash() != back.Hash() {
 		return t, fmt.Errorf("restored hash is %x, want %x; got state\n%s\nwant\n%s", back.Hash(), t.Hash(), b, a)
 	}
 	k.open[back] = pending{back.Snapshot(), back.Hash()}
-	return back, back.CheckInvariants()
+	return back, invariant.Check(back)
 }
 
-func (k *snapshotMode) restore(s *locktable.Snapshot) (*locktable.Table, error) {
+func (k *snapshotMode) restore(s locktable.Snapshot) (*locktable.Table, error) {
 	hash, more, err := s.Hash()
 	for more {
 		hash, more, err = s.Hash()

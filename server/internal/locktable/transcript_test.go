@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -123,5 +124,5 @@ func (*directMode) make(tuning lockcmd.Tuning) *locktable.Table {
 }
 
 func (*directMode) afterEntry(t *locktable.Table) (*locktable.Table, error) {
-	return t, t.CheckInvariants()
+	return t, invariant.Check(t)
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // view runs a query that calls one of the table's views (HF-9.1, HF-9.2, HF-8.5).
@@ -14,14 +14,14 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 	switch in.verb {
 	case "view":
 		ns := in.text("ns", lockcmd.DefaultNamespace)
-		out = formatLock(t.Lock(ns, in.next()))
+		out = formatLock(view.Lock(t, ns, in.next()))
 	case "covered":
-		for _, step := range t.CoveredBy(in.text("ns", lockcmd.DefaultNamespace), in.next()) {
+		for _, step := range view.CoveredBy(t, in.text("ns", lockcmd.DefaultNamespace), in.next()) {
 			out = append(out, formatBlockers("by ", lockcmd.Result{Blockers: []lockcmd.Blocker{step.Blocker}, BlockersTotal: 1}))
 		}
 	case "list":
 		ns, after := in.text("ns", lockcmd.DefaultNamespace), in.text("after", "")
-		locks, more := t.Locks(ns, in.next(), after, int(in.number("limit", 1000)))
+		locks, more := view.Locks(t, ns, in.next(), after, int(in.number("limit", 1000)))
 		for _, l := range locks {
 			out = append(out, fmt.Sprintf("%s: %d held, %d waiting, %d tombstones",
 				l.Name, l.HoldersTotal, l.WaitersTotal, len(l.Tombstones)))
@@ -29,7 +29,7 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 		out = andMore(out, more)
 	case "sessions":
 		ns, after := in.text("ns", lockcmd.DefaultNamespace), lockcmd.SessionID(in.number("after", 0))
-		sessions, more := t.Sessions(ns, after, int(in.number("limit", 1000)))
+		sessions, more := view.Sessions(t, ns, after, int(in.number("limit", 1000)))
 		for _, v := range sessions {
 			out = append(out, formatSession(v))
 		}
@@ -37,14 +37,14 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 	case "explain":
 		limit := int(in.number("limit", 100))
 		if id := uint64(in.number("id", 0)); id != 0 {
-			out = formatExplanation(t.ExplainRequest(s.session(in, in.next()), id, limit))
+			out = formatExplanation(view.ExplainRequest(t, s.session(in, in.next()), id, limit))
 		} else {
 			ns := in.text("ns", lockcmd.DefaultNamespace)
-			out = formatExplanation(t.ExplainLock(ns, in.next(), limit))
+			out = formatExplanation(view.ExplainLock(t, ns, in.next(), limit))
 		}
 	case "deadlocks":
 		ns := in.text("ns", lockcmd.DefaultNamespace)
-		for _, d := range t.Deadlocks(ns, int(in.number("limit", 1000))) {
+		for _, d := range view.Deadlocks(t, ns, int(in.number("limit", 1000))) {
 			e := lockcmd.Event{Kind: lockcmd.EventDeadlock, Cycle: d.Cycle, Victim: d.Victim}
 			out = append(out, "at "+formatMillis(d.Time)+" "+formatEvent(e))
 		}
@@ -64,7 +64,7 @@ func andMore(lines []string, more bool) []string {
 	return lines
 }
 
-func formatLock(l locktable.LockView) (out []string) {
+func formatLock(l view.LockView) (out []string) {
 	for _, h := range l.Holders {
 		line := fmt.Sprintf("held by %s %s #%s token=#%s depth=%d since %s of %s", owner(h.Session, h.Owner),
 			h.Mode, formatToken(int64(h.Grant.ID)), formatToken(int64(h.Grant.Token)), h.Grant.Depth,
@@ -84,7 +84,7 @@ func formatLock(l locktable.LockView) (out []string) {
 	return out
 }
 
-func formatWaiter(v locktable.WaiterView) string {
+func formatWaiter(v view.WaiterView) string {
 	line := fmt.Sprintf("%d. %s %s for %s since %s until %s", v.Position, request(v.Session, v.Owner, v.Request),
 		v.Mode, formatClaims(v.Claims), formatMillis(v.ArrivedAt), formatMillis(v.Until))
 	if v.Priority != 0 {
@@ -96,13 +96,13 @@ func formatWaiter(v locktable.WaiterView) string {
 	return line + formatMeta("meta", v.Metadata)
 }
 
-func formatSession(v locktable.SessionView) string {
+func formatSession(v view.SessionView) string {
 	line := fmt.Sprintf("s%d of %s in %s for %s until %s since %s: %d held, %d waiting", v.ID, v.Principal,
 		v.Namespace, formatMillis(v.TTL), formatMillis(v.Deadline), formatMillis(v.OpenedAt), v.Grants, v.Waiting)
 	return line + formatFlag(v.Implicit, "implicit") + formatMeta("meta", v.Metadata)
 }
 
-func formatExplanation(e locktable.Explanation) []string {
+func formatExplanation(e view.Explanation) []string {
 	if !e.Waiting {
 		return []string{"does not wait"}
 	}

@@ -1,11 +1,10 @@
 package locktable
 
 import (
-	"bytes"
-	"errors"
 	"math"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -21,141 +20,96 @@ import (
 // Version 0 only replays. No client is served in it. The files v0*.go have the old rules and encoding, and every
 // other place that differs contains "V0". TestV0ReproducesRecordedStates compares them with the real commit.
 
-const (
-	// minTokenFloor is the lowest token floor of a Bootstrap. That of 9e9b5447 has none, so its tokens start at 1.
-	minTokenFloor = lockcmd.EpochOrigin * lockcmd.TokensPerEpoch
-
-	maxEpochV0 = 1<<31 - 1
-
-	// versionAfterV0 is the version that a migration activates. 9e9b5447 refuses its entries as too new.
-	versionAfterV0 = lockcmd.Version2
-)
-
-func (t *Table) isV0() bool { return t.globals.version == 0 }
-
 // DetectV0 switches a new table to version 0 if the commands, which the caller is about to apply, have a Bootstrap
 // of 9e9b5447.
 func (t *Table) DetectV0(commands []lockcmd.Command) {
-	if t.globals.clusterID == "" && slices.ContainsFunc(commands, func(c lockcmd.Command) bool {
+	if t.state.Globals.ClusterID == "" && slices.ContainsFunc(commands, func(c lockcmd.Command) bool {
 		first, ok := c.(*lockcmd.Bootstrap)
 		return ok && first.TokenFloor == 0
 	}) {
-		t.enterV0()
+		t.state.EnterV0()
 	}
-}
-
-func (t *Table) enterV0() {
-	t.store.touch(t.globals.header())
-	t.globals.version, t.store.v0 = 0, true
 }
 
 // Migration returns the command that ends version 0, or nil if the table has another version.
 func (t *Table) Migration() *lockcmd.SetSemantics {
-	if !t.isV0() {
+	if !t.state.IsV0() {
 		return nil
 	}
-	return &lockcmd.SetSemantics{Version: versionAfterV0}
-}
-
-// checkMigratedCopy is CheckInvariants for version 0, whose states have other invariants.
-func (t *Table) checkMigratedCopy() error {
-	state, err := t.Snapshot().ReadAll()
-	if err != nil {
-		return err
-	}
-	migrated, err := RestoreStored(t.tuning, bytes.NewReader(state))
-	if err != nil {
-		return err
-	}
-	migrated.Apply(lockcmd.Batch{Index: t.Index() + 1, Stamp: t.Time(), Version: versionAfterV0, Commands: []lockcmd.Command{t.Migration()}})
-	if migrated.isV0() {
-		return errors.New("the state cannot be migrated")
-	}
-	return migrated.CheckInvariants()
+	return &lockcmd.SetSemantics{Version: state.VersionAfterV0}
 }
 
 // leaveV0 converts the table to version 1. Its result depends only on the encoded state.
 func (t *Table) leaveV0() {
 	t.budget = math.MaxInt32
 	t.drainBacklog() // a restore cannot tell the namespaces of its completed items
-	for e := range t.store.all {
-		t.store.touch(e.header())
+	for e := range t.state.Store.All {
+		t.state.Store.Touch(e.Header())
 		t.countV0(e, -1)
 	}
-	t.globals.version, t.store.v0 = lockcmd.InitialVersion, false
-	for e := range t.store.all {
-		if r, ok := e.(*request); ok && r.suspension >= frozenV0 {
-			r.suspension = byFreeze // the review below tells a freeze from a move
+	t.state.Globals.Version, t.state.Store.V0 = lockcmd.InitialVersion, false
+	for e := range t.state.Store.All {
+		if r, ok := e.(*state.Request); ok && r.Suspension >= state.FrozenV0 {
+			r.Suspension = state.ByFreeze // the review below tells a freeze from a move
 		}
 		t.countV0(e, +1)
-		if g, ok := e.(*grant); ok && g.ended == lockcmd.NotEnded && g.MayLeaveTombstone() {
-			t.reserve(g, g.missingReservation())
+		if g, ok := e.(*state.Grant); ok && g.Ended == lockcmd.NotEnded && g.MayLeaveTombstone() {
+			t.state.Reserve(g, g.MissingReservation())
 		}
 	}
-	for _, ns := range t.namespacesByName() {
-		for r := ns.order.First; r != nil; r = r.order.Next {
+	for _, ns := range t.state.NamespacesByName() {
+		for r := ns.Order.First; r != nil; r = r.Order.Next {
 			if r.Declaration != nil {
-				r.session.job(r.Declaration).update(r.owner, 0, 0)
+				r.Session.Job(r.Declaration).Update(r.Owner, 0, 0)
 			}
 		}
-		if ns.order.First != nil {
-			t.setReviewCursor(ns, ns.order.First)
+		if ns.Order.First != nil {
+			t.state.SetReviewCursor(ns, ns.Order.First)
 			t.deferGrants(ns, false)
 		}
 	}
 }
 
 // countV0 adds an entity to the derived counts that differ in version 0 if sign is +1, and removes it if sign is -1.
-func (t *Table) countV0(e entity, sign int64) {
+func (t *Table) countV0(e state.Entity, sign int64) {
 	switch e := e.(type) {
-	case *grant:
-		e.session().tenant.chargeBytes(sign * e.bytes())
-	case *tombstone:
-		t.chargeTombstone(e, sign)
-	case *nonce:
-		if e.session == 0 {
-			t.chargeByName(e.namespace, e.principal, sign*t.nonceBytes(e))
+	case *state.Grant:
+		e.Session().Tenant.ChargeBytes(sign * e.Bytes())
+	case *state.Tombstone:
+		t.state.ChargeTombstone(e, sign)
+	case *state.Nonce:
+		if e.Session == 0 {
+			t.state.ChargeByName(e.Namespace, e.Principal, sign*t.state.NonceBytes(e))
 		}
-	case *request:
-		if !e.isQueued() {
+	case *state.Request:
+		if !e.IsQueued() {
 			return
 		}
-		e.session.tenant.chargeBytes(sign * e.bytes())
+		e.Session.Tenant.ChargeBytes(sign * e.Bytes())
 		if e.Declaration != nil && sign > 0 {
-			e.countInJob()
+			e.CountInJob()
 		} else if e.Declaration != nil {
-			e.uncountInJob()
-		}
-	}
-}
-
-// all yields every entity, in an order that differs between replicas.
-func (st *entityStore) all(yield func(entity) bool) {
-	var cursor entityCursor
-	for {
-		e, more := st.next(&cursor)
-		if !more || e != nil && !yield(e) {
-			return
+			e.UncountInJob()
 		}
 	}
 }
 
 // hasV0Tokens reports whether epochs map to tokens as in 9e9b5447. A cluster that has issued such tokens keeps that
 // scale for good, because its tokens would otherwise fall.
-func (t *Table) hasV0Tokens() bool { return lockcmd.IsV0Token(t.globals.tokenCounter) }
+func (t *Table) hasV0Tokens() bool { return lockcmd.IsV0Token(t.state.Globals.TokenCounter) }
 
 // onTokenScale converts a Unix time in microseconds to a token floor on the scale of this table.
 func (t *Table) onTokenScale(now uint64) uint64 {
-	if !t.hasV0Tokens() || now < minTokenFloor {
+	if !t.hasV0Tokens() || now < state.MinTokenFloor {
 		return now
 	}
-	epoch := min(now/lockcmd.TokensPerEpoch-lockcmd.EpochOrigin, maxEpochV0)
+	epoch := min(now/lockcmd.TokensPerEpoch-lockcmd.EpochOrigin, state.MaxEpochV0)
 	return lockcmd.FirstV0Token(uint32(epoch)) - 1 + now%lockcmd.TokensPerEpoch
 }
 
 // tokenTime is the inverse of onTokenScale for the token counter.
 func (t *Table) tokenTime() int64 {
-	counter := int64(t.globals.tokenCounter)
+	counter := int64(t.state.Globals.TokenCounter)
 	if !t.hasV0Tokens() {
 		return counter
 	}
@@ -173,6 +127,6 @@ func (t *Table) FirstTokenOf(epoch uint32) lockcmd.Token {
 // AssumeV0Recovery raises the token counter of a table that is about to be recovered to where 9e9b5447 would have
 // started an epoch.
 func (t *Table) AssumeV0Recovery(epoch uint32) {
-	t.store.touch(t.globals.header())
-	t.globals.tokenCounter = max(t.globals.tokenCounter, lockcmd.FirstV0Token(epoch))
+	t.state.Store.Touch(t.state.Globals.Header())
+	t.state.Globals.TokenCounter = max(t.state.Globals.TokenCounter, lockcmd.FirstV0Token(epoch))
 }

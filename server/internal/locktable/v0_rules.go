@@ -7,98 +7,50 @@ import (
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/encoding"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // The rules of semantics version 0 that need more than a condition; see v0.go. They must never change.
 
-// suspensionV0 is suspensionOf. A freeze or a drain is independent of a deferral, and exempts every re-entry. The
-// grace period suspends nothing; see inGraceV0.
-func (t *Table) suspensionV0(c *requestInfo) suspension {
-	s := c.owner.session
-	_, freeze := t.firstFreeze(s.namespace, c.named...)
-	frozen, drained := freeze != nil, t.draining[s.namespace] == lockcmd.Draining && c.owner.grants.Len == 0
-	for parent := range t.liveGrants(c.parents) {
-		frozen, drained = frozen && !parent.covers(c.named), false
-	}
-	deferred := false
-	if d := c.declaration; d != nil {
-		j := s.job(d)
-		drained = drained && (j == nil || len(j.grants) == 0)
-		deferred = c.admission == refused || c.admission == untested && !s.admits(c)
-	}
-	return suspensionOfV0(frozen || drained || t.draining[s.namespace] == lockcmd.Revoking, deferred)
-}
-
-func suspensionOfV0(frozen, deferred bool) suspension {
-	switch {
-	case frozen && deferred:
-		return frozenDeferredV0
-	case frozen:
-		return frozenV0
-	case deferred:
-		return byDeclaration
-	}
-	return notSuspended
-}
-
-// inGraceV0 reports whether the grace period stops grants to requests that are not suspended.
-func (t *Table) inGraceV0() bool { return t.isV0() && t.inGrace() }
-
 // admitDeferredV0 examines each deferred request once per batch.
 func (t *Table) admitDeferredV0() {
-	due := slices.DeleteFunc(t.namespacesByName(), func(ns *namespace) bool { return len(ns.declarations.deferred) == 0 })
+	due := slices.DeleteFunc(t.state.NamespacesByName(), func(ns *state.Namespace) bool { return len(ns.Declarations.Deferred) == 0 })
 	for _, ns := range due {
 		t.examineDeferred(ns, lockcmd.Index{}, true)
 	}
 	t.drainBacklog()
-	for _, ns := range t.admissionDue {
-		ns.declarations.changed, ns.declarations.due = false, false
+	for _, ns := range t.state.AdmissionDue {
+		ns.Declarations.Changed, ns.Declarations.Due = false, false
 	}
-	t.admissionDue = nil
-}
-
-// checkDeclaredWaitV0 limits only the deferred requests.
-func (t *Table) checkDeclaredWaitV0(r *request) bool {
-	if limit := t.tuning.Declarations; r.isDeferred() && len(r.ns.declarations.deferred) >= limit {
-		t.rejectBecause(lockcmd.DeclarationLimit, lockcmd.NewCause(lockcmd.TooManyDeclaredWaiters, "", int64(limit)))
-		return false
-	}
-	return true
+	t.state.AdmissionDue = nil
 }
 
 // limitResultsV0 evicts one result for each limit, whatever its size.
-func (t *Table) limitResultsV0(s *session) {
-	if s.dedup.Len > uint32(t.tuning.DedupEntries) {
+func (t *Table) limitResultsV0(s *state.Session) {
+	if s.Dedup.Len > uint32(t.state.Tuning.DedupEntries) {
 		t.evictOldestEntry(s)
 		return
 	}
-	for _, a := range &s.tenant {
-		if t.tuning.MaxResults > 0 && t.hasTooManyResults(a) {
-			t.evictOldestEntry(t.oldestInPool(a))
+	for _, a := range &s.Tenant {
+		if t.state.Tuning.MaxResults > 0 && admit.HasTooManyResults(t.state, a) {
+			t.evictOldestEntry(t.state.OldestInPool(a))
 		}
 	}
-}
-
-// nonceBytes returns the counted size of a cancelled nonce.
-func (t *Table) nonceBytes(n *nonce) int64 {
-	const nonceSizeV0 = 256
-	if t.isV0() {
-		return n.bytes() - nonceSize + nonceSizeV0
-	}
-	return n.bytes()
 }
 
 // setPlacementV0 imports and drops all tombstones at once, and orders Lapsed before Revoking.
 func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
-	if !next.After(lockcmd.Placement{Generation: previous.Generation, State: swapStateV0(previous.State)}) {
+	if !next.After(lockcmd.Placement{Generation: previous.Generation, State: state.SwapStateV0(previous.State)}) {
 		t.succeed()
 		return
 	}
 	namespace := strings.Clone(next.Namespace)
-	next = lockcmd.Placement{Namespace: namespace, Generation: next.Generation, State: swapStateV0(next.State), Home: strings.Clone(next.Home)}
+	next = lockcmd.Placement{Namespace: namespace, Generation: next.Generation, State: state.SwapStateV0(next.State), Home: strings.Clone(next.Home)}
 	settings, tombstones := decodeExportV0(c.Settings)
 	var imported *importPlan
 	var err error
@@ -106,7 +58,7 @@ func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
 	case next.State > lockcmd.Away || lockname.ValidateNamespace(namespace) != nil || len(c.Settings) > 0 && next.State >= lockcmd.Sealed:
 		err = errors.New("invalid placement")
 	case len(c.Settings) > 0:
-		imported, err = t.planImport(t.batchVersion, namespace, settings)
+		imported, err = t.planImport(t.state.BatchVersion, namespace, settings)
 	case next.State == lockcmd.Sealed && !t.fitsInExportV0(namespace):
 		err = errors.New("too many tombstones")
 	case next.State == lockcmd.Sealed:
@@ -121,13 +73,13 @@ func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
 		return
 	}
 	t.succeed()
-	t.globals.tokenCounter = max(c.TokenFloor, t.globals.tokenCounter)
+	t.state.Globals.TokenCounter = max(c.TokenFloor, t.state.Globals.TokenCounter)
 	if imported != nil {
 		t.replaceSettings(namespace, imported.policy, imported.freezes)
 	}
-	if !t.admission.Serves(namespace) {
+	if !t.state.Admission.Serves(namespace) {
 		for _, ts := range tombstones {
-			ts.deadline += t.globals.time
+			ts.Deadline += t.state.Globals.Time
 			t.addImportedTombstone(ts)
 		}
 	}
@@ -142,8 +94,8 @@ func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
 	}
 	if rest != nil && previous.State == lockcmd.Sealed {
 		for _, ts := range slices.Collect(t.tombstonesToExport(namespace, 0)) {
-			t.deadlines.remove(&ts.timer)
-			t.dropTombstone(ts)
+			t.state.Deadlines.Remove(&ts.Timer)
+			t.state.DropTombstone(ts)
 		}
 	}
 	t.reviewAndServe(namespace)
@@ -153,7 +105,7 @@ func (t *Table) fitsInExportV0(namespace string) bool {
 	const maxTombstones, maxBytes = 1000, 256 << 10
 	count, size := 0, 0
 	for ts := range t.tombstonesToExport(namespace, 0) {
-		count, size = count+1, size+len(ts.encode(nil))
+		count, size = count+1, size+len(ts.Encode(nil))
 	}
 	return count <= maxTombstones && size <= maxBytes
 }
@@ -164,7 +116,7 @@ const accessWithdrawnV0 = "permission denied: the policy no longer allows this r
 
 // inV0 returns text in version 0, and otherwise "".
 func (t *Table) inV0(text string) string {
-	if t.isV0() {
+	if t.state.IsV0() {
 		return text
 	}
 	return ""
@@ -195,4 +147,35 @@ func causeTextV0(c *lockcmd.Cause) string {
 		return fmt.Sprintf("%d deferred requests per namespace", n[0])
 	}
 	return ""
+}
+
+// decodeExportV0 splits an export of version 0 into today's settings, and tombstones whose deadlines are durations.
+// settings is nil if the export is malformed.
+func decodeExportV0(export []byte) (settings []byte, tombstones []*state.Tombstone) {
+	d := encoding.NewDecoder(string(export))
+	d.Uint()
+	namespace := d.Text()
+	encoding.DecodeList(d, func(d *encoding.Decoder) lockcmd.FreezeView {
+		return lockcmd.FreezeView{Prefix: d.Text(), Reason: d.Text(), Principal: d.Text(), Since: d.Int()}
+	})
+	start := len(export) - len(d.Rest())
+	tombstones = encoding.DecodeList(d, func(d *encoding.Decoder) *state.Tombstone {
+		ts := &state.Tombstone{Namespace: namespace, Principal: d.Text(), Claims: d.Claims(), Deadline: d.Int(), MinHold: d.Bool()}
+		d.FailIf(ts.Deadline <= 0 || ts.Deadline > maxExportedDuration || len(ts.Claims) == 0)
+		return ts
+	})
+	if d.Failed() {
+		return nil, nil
+	}
+	return append(export[:start:start], d.Rest()...), tombstones
+}
+
+// ConvertExportV0 converts a namespace's export of version 0 to its settings and one page of tombstones.
+func ConvertExportV0(namespace string, export []byte) (settings []byte, page TombstonePage) {
+	settings, tombstones := decodeExportV0(export)
+	t := New()
+	for _, ts := range tombstones {
+		t.addImportedTombstone(ts)
+	}
+	return settings, t.ExportTombstones(namespace, 0, MaxExportBytes)
 }

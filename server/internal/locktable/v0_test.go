@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
@@ -133,7 +134,7 @@ func migrate(t *testing.T, table *locktable.Table) (trace []string) {
 	commands := []lockcmd.Command{table.Migration()}
 	for _, pause := range []lockcmd.Millis{0, 0, 100, 5_000, 600_000} {
 		effects := table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + pause, Commands: commands})
-		check(t, table.CheckInvariants())
+		check(t, invariant.Check(table))
 		if commands != nil {
 			effects.Steps = 0 // unlimited, so they decide nothing
 		}
@@ -161,7 +162,7 @@ func TestV0ReproducesRecordedStates(t *testing.T) {
 				if got := restored.Hash(); got != step.hash {
 					t.Fatalf("hash of the snapshot at %d is %x, want %x", step.index, got, step.hash)
 				}
-				check(t, restored.CheckInvariants())
+				check(t, invariant.Check(restored))
 				written, err := table.Snapshot().ReadAll()
 				check(t, err)
 				want := fmt.Sprint(migrate(t, table))

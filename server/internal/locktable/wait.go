@@ -1,72 +1,59 @@
 package locktable
 
-import "github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+import (
+	"cmp"
+
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/conflict"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
 
 // abortWait removes a waiter from the queues and fixes its outcome. The request stays in the state
 // until finishAborted delivers that outcome, possibly from the backlog (HF-2.3, HF-2.3a).
-func (t *Table) abortWait(r *request, outcome lockcmd.Outcome, ended lockcmd.EndReason, detail string) {
-	t.store.touch(r.header())
-	t.wakeBehind(r)
-	t.detachWait(r)
-	r.abortOutcome, r.ended, r.detail = outcome, ended, detail
-	t.compactLocks(r)
-	r.owner.removeIfIdle()
-}
-
-// detachWait dequeues a request and unlinks it from its owner, parents and timer.
-func (t *Table) detachWait(r *request) {
-	t.dequeue(r)
-	t.deadlines.remove(&r.timer)
-	t.meter.add(entitySteps + r.size())
-	r.ns.queueSize.add(r.session.principal, -r.size())
-	t.waiterCount--
-	r.session.tenant.charge(lockcmd.Usage{Waiters: -1, Bytes: -r.bytes()})
-	if r.converts == 0 {
-		r.session.queuedAcquires--
-		r.session.tenant.charge(lockcmd.Usage{Grants: -1})
-	}
-	r.owner.removeWait(r)
-	r.ns.removeChild(r)
-	if r.Declaration != nil {
-		r.leaveJob()
-	}
-	r.predecessor = lockcmd.Index{}
+func (t *Table) abortWait(r *state.Request, outcome lockcmd.Outcome, ended lockcmd.EndReason, detail string) {
+	t.state.Store.Touch(r.Header())
+	t.state.WakeBehind(r)
+	t.state.DetachWait(r)
+	r.AbortOutcome, r.Ended, r.Detail = outcome, ended, detail
+	t.state.CompactLocks(r)
+	r.Owner.RemoveIfIdle()
 }
 
 // finishAborted delivers the outcome that abortWait recorded.
-func (t *Table) finishAborted(r *request) {
-	t.finishWait(r, lockcmd.Result{Outcome: r.abortOutcome, Ended: r.ended, Detail: r.detail, Cause: r.cause})
+func (t *Table) finishAborted(r *state.Request) {
+	t.finishWait(r, lockcmd.Result{Outcome: r.AbortOutcome, Ended: r.Ended, Detail: r.Detail, Cause: r.Cause})
 }
 
 // finishAbortedNow delivers an aborted request's outcome as the result of the current command. The
 // backlog will skip the request, so the waiters behind it are granted here.
-func (t *Table) finishAbortedNow(r *request) {
+func (t *Table) finishAbortedNow(r *state.Request) {
 	t.currentRequest = r
 	t.finishAborted(r)
 	t.currentRequest = nil
-	t.grantWaitersOrDefer(r.ns)
+	t.grantWaitersOrDefer(r.NS)
 }
 
 // finishWait deletes a detached request, caches its final result and emits its only lockcmd.EventOutcome
 // (HF-4.2).
-func (t *Table) finishWait(r *request, final lockcmd.Result) {
-	s := r.session
-	if r.id != 0 {
-		delete(s.waitsByID, r.id)
+func (t *Table) finishWait(r *state.Request, final lockcmd.Result) {
+	s := r.Session
+	if r.ID != 0 {
+		delete(s.WaitsByID, r.ID)
 	}
-	s.waits.Remove(r)
-	if g := t.grant(r.converts); g != nil && g.pendingConvert == r {
-		g.pendingConvert = nil
+	s.Waits.Remove(r)
+	if g := t.state.Grant(r.Converts); g != nil && g.PendingConvert == r {
+		g.PendingConvert = nil
 	}
-	t.store.drop(r)
-	if r.id != 0 && (s.alive() || s.implicit) {
-		t.addDedupEntry(s, r.id, r.digest, dedupWaitable, &final)
+	t.state.Store.Drop(r)
+	if r.ID != 0 && (s.Alive() || s.Implicit) {
+		t.addDedupEntry(s, r.ID, r.Digest, state.DedupWaitable, &final)
 	}
 	t.emit(lockcmd.Event{
-		Kind: lockcmd.EventOutcome, Namespace: s.namespace, Principal: s.principal, Session: s.id, Owner: r.ownerKey,
-		Request: r.id, Arrival: r.arrival, Outcome: final.Outcome, Converts: r.converts, Claims: r.named,
+		Kind: lockcmd.EventOutcome, Namespace: s.Namespace, Principal: s.Principal, Session: s.ID, Owner: r.OwnerKey,
+		Request: r.ID, Arrival: r.Arrival, Outcome: final.Outcome, Converts: r.Converts, Claims: r.Named,
 		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cause: final.Cause, Cycle: final.Cycle,
-		SessionMetadata: s.metadata, Metadata: r.Metadata, Waited: t.globals.time - r.arrivedAt,
+		SessionMetadata: s.Metadata, Metadata: r.Metadata, Waited: t.state.Globals.Time - r.ArrivedAt,
 		Blocking: t.blockingOfFinished(r, final.Outcome),
 	})
 	if t.currentRequest == r {
@@ -85,55 +72,130 @@ func (t *Table) finishWait(r *request, final lockcmd.Result) {
 // grantWaiter completes a grantable request with an upgrade, a re-entry or a new grant (HF-4.3,
 // HF-5.1, HF-5.2). It does not mark the owner as a suspect itself, because the waiters that the
 // grant blocks were already waiting for the request.
-func (t *Table) grantWaiter(r *request) {
-	t.store.touch(r.header())
-	o := r.owner
+func (t *Table) grantWaiter(r *state.Request) {
+	t.state.Store.Touch(r.Header())
+	o := r.Owner
 	var final lockcmd.Result
-	if r.grant != nil {
-		t.wakeBehind(r) // children of the grant wait for the conversion, but not for the grant
-		t.detachWait(r)
-		t.upgrade(r.grant, r.named[0])
-		final = lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(r.grant)}
+	if r.Grant != nil {
+		t.state.WakeBehind(r) // children of the grant wait for the conversion, but not for the grant
+		t.state.DetachWait(r)
+		t.upgrade(r.Grant, r.Named[0])
+		final = lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(r.Grant)}
 	} else {
 		final = t.grantQueuedAcquire(r)
 	}
 	t.finishWait(r, final)
-	t.compactLocks(r)
-	o.removeIfIdle()
+	t.state.CompactLocks(r)
+	o.RemoveIfIdle()
 }
 
-func (t *Table) grantQueuedAcquire(r *request) lockcmd.Result {
-	claims, locks := t.claimsAndLocks(r)
-	g := r.owner.coveringGrant(claims, locks)
+func (t *Table) grantQueuedAcquire(r *state.Request) lockcmd.Result {
+	claims, locks := t.state.ClaimsAndLocks(r)
+	g := conflict.CoveringGrant(r.Owner, claims, locks)
 	if g != nil {
-		t.wakeBehind(r) // a re-entry adds no holds to replace its queue entries
+		t.state.WakeBehind(r) // a re-entry adds no holds to replace its queue entries
 	}
-	t.detachWait(r)
+	t.state.DetachWait(r)
 	if g != nil {
-		if r.noReentry {
-			return heldByOwnGrant(g, r.named)
+		if r.NoReentry {
+			return heldByOwnGrant(g, r.Named)
 		}
 		t.reenter(g, r.Lease)
 		return lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(g)}
 	}
-	s := r.session
-	spec := grantSpec{
-		GrantOptions: r.GrantOptions, owner: r.owner, named: r.named, expanded: claims, locks: locks,
-		nesting: r.nesting, arrival: r.arrival,
+	s := r.Session
+	spec := admit.GrantSpec{
+		GrantOptions: r.GrantOptions, Owner: r.Owner, Named: r.Named, Expanded: claims, Locks: locks,
+		Nesting: r.Nesting, Arrival: r.Arrival,
 	}
-	spec.inherited = r.inherited.orEarlier(t.inheritedDeadline(&spec))
+	spec.Inherited = r.Inherited.OrEarlier(admit.InheritedDeadline(t.state, &spec))
 	g = t.newGrant(&spec)
-	t.startImplicitTTL(s, r.id)
+	t.startImplicitTTL(s, r.ID)
 	return lockcmd.Result{Outcome: lockcmd.Granted, Grant: t.grantInfo(g)}
 }
 
-// claimsAndLocks returns a waiter's expanded claims and their locks. It reuses the buffers of
-// expandClaims and findAll.
-func (t *Table) claimsAndLocks(r *request) ([]lockcmd.Claim, []*lock) {
-	t.claimBuf, t.lockBuf = t.claimBuf[:0], t.lockBuf[:0]
-	for i := range r.entries {
-		qe := &r.entries[i]
-		t.claimBuf, t.lockBuf = append(t.claimBuf, qe.claim()), append(t.lockBuf, qe.lock)
+// refuseTry sets the outcome of a new request that is not grantable and may not wait.
+func (t *Table) refuseTry(r *state.Request) {
+	cause, detail, taken := conflict.SuspensionCause(r)
+	if taken && r.IsSuspended() && !r.IsDeferred() { // report the other client as the blocker
+		t.state.Dequeue(r)
+		r.Suspension = state.NotSuspended
+		t.enqueue(r)
 	}
-	return t.claimBuf, t.lockBuf
+	t.result.Outcome, t.result.Cause, t.result.Detail = lockcmd.Held, cause, detail
+	if cause != nil {
+		t.result.Outcome = lockcmd.Suspended
+	}
+	t.setBlockers(r)
+	t.result.Position = 0
+	if r.Converts != 0 {
+		t.result.Converting = r.Named[0].Name
+	}
+}
+
+// expireWait aborts a waiter that has reached its wait limit.
+func (t *Table) expireWait(r *state.Request) {
+	cause, detail, _ := conflict.SuspensionCause(r)
+	outcome := lockcmd.WaitLimitReached
+	if cause != nil {
+		outcome = lockcmd.Suspended
+	}
+	t.abortWait(r, outcome, lockcmd.NotEnded, detail)
+	r.Cause = cause
+}
+
+// setBlockers adds a request's position and blockers to the result. If that takes too many steps, the result
+// has only the blockers that were found until then.
+func (t *Table) setBlockers(r *state.Request) {
+	found := conflict.Blockage{Position: 1}
+	t.describe(func() { conflict.FindBlockers(r, &found) })
+	t.result.Position, t.result.Blockers, t.result.BlockersTotal = found.Position, found.Blockers, max(found.Total, len(found.Blockers))
+}
+
+func (t *Table) newBlocking(r *state.Request, g *state.Grant, l *state.Lock) *lockcmd.Blocking {
+	return &lockcmd.Blocking{Name: l.Name, Holder: g.Holder(t.allocClaims(g.NamedClaims)), Requests: 1, Time: conflict.TimeBlockedBy(r, g)}
+}
+
+// describeQueued returns Event.Blocking and Event.QueueLength for a request that starts to wait.
+func (t *Table) describeQueued(r *state.Request) (_ *lockcmd.Blocking, queueLength int) {
+	if g, l := conflict.FirstBlockingGrant(r); g != nil {
+		return t.newBlocking(r, g, l), l.Queued
+	}
+	for i := range r.Entries {
+		if qe := &r.Entries[i]; conflict.IsBlocked(qe, nil) {
+			return nil, qe.Lock.Queued
+		}
+	}
+	return nil, 1
+}
+
+// blockingOfFinished returns Event.Blocking for a request that has left the queue.
+func (t *Table) blockingOfFinished(r *state.Request, outcome lockcmd.Outcome) *lockcmd.Blocking {
+	if outcome == lockcmd.Granted {
+		return nil
+	}
+	t.state.Meter.Add(state.EntrySteps * lockcmd.Segments(r.Named))
+	var buf [8]lockcmd.Claim
+	for _, c := range lockcmd.ExpandClaims(buf[:0], r.Named) {
+		l := r.Session.NS.Find(c.Name)
+		if g := cmp.Or(conflict.BlockingGrant(l, r, c.Mode), conflict.PermitHolder(l, c.Take)); g != nil {
+			return t.newBlocking(r, g, l)
+		}
+	}
+	return nil
+}
+
+// blockingOfEnding returns Event.Blocking for a grant that is about to drop its holds. Of several
+// locks with waiters, it reports the one with the most waiting time.
+func (t *Table) blockingOfEnding(g *state.Grant, named []lockcmd.Claim) (worst *lockcmd.Blocking) {
+	if t.state.WaiterCount == 0 {
+		return nil
+	}
+	for h := range g.EachHold() {
+		l := t.state.LockOf(h)
+		if requests, time := conflict.WaitingFor(l, g, h.Mode); requests > 0 && (worst == nil || time > worst.Time) {
+			worst = &lockcmd.Blocking{Name: l.Name, Holder: g.Holder(named), Requests: requests, Time: time}
+		}
+	}
+	return worst
 }

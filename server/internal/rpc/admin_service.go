@@ -9,8 +9,8 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -56,7 +56,7 @@ func (s adminService) ListFreezes(ctx context.Context, req *v1.ListFreezesReques
 	}
 	resp := &v1.ListFreezesResponse{}
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
-		for _, f := range t.Freezes(namespace) {
+		for _, f := range view.Freezes(t.Table, namespace) {
 			if t.filter.Access.AllowsAny(policy.Read, namespace, f.Prefix) {
 				resp.Freezes = append(resp.Freezes, protoconv.Freeze(&f, t.Time()))
 			}
@@ -79,7 +79,7 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 	resp, forgotten := &v1.ListDeadlocksResponse{}, map[*v1.CycleStep]history.Sighting{}
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, ""), resp, func(t *tableView) {
 		visible := func(step lockcmd.CycleStep) bool { return t.filter.Visible(step.Name) }
-		for _, d := range t.Deadlocks(namespace, math.MaxInt) { // The table retains only 1,000.
+		for _, d := range view.Deadlocks(t.Table, namespace, math.MaxInt) { // The table retains only 1,000.
 			if len(resp.Deadlocks) < size && slices.ContainsFunc(d.Cycle, visible) {
 				resp.Deadlocks = append(resp.Deadlocks, t.describeDeadlock(&d, forgotten))
 			}
@@ -99,8 +99,8 @@ func (s adminService) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRe
 
 // suspectedDeadlocks returns up to limit of the suspected deadlocks that have a visible name.
 func (t *tableView) suspectedDeadlocks(limit int) (page []*v1.SuspectedDeadlock, incomplete bool) {
-	found, complete := t.SuspectedDeadlocks(t.filter.Namespace)
-	visible := func(s locktable.SuspectedSession) bool {
+	found, complete := view.SuspectedDeadlocks(t.Table, t.filter.Namespace)
+	visible := func(s view.SuspectedSession) bool {
 		return t.filter.Visible(s.Held.Name) || t.filter.Visible(s.Wanted.Name)
 	}
 	for _, d := range found {

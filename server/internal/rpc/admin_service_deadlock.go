@@ -6,7 +6,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 
@@ -15,11 +15,11 @@ const recallTimeout = time.Second
 
 // describeDeadlock converts a report, which has only session IDs, and adds the clients that the table still
 // knows. It notes in forgotten where the history has the others (HF-8.5).
-func (t *tableView) describeDeadlock(d *locktable.DeadlockView, forgotten map[*v1.CycleStep]history.Sighting) *v1.Deadlock {
+func (t *tableView) describeDeadlock(d *view.DeadlockView, forgotten map[*v1.CycleStep]history.Sighting) *v1.Deadlock {
 	out := protoconv.Deadlock(d, t.Time())
 	for i, step := range out.GetCycle().GetSteps() {
 		session := d.Cycle[i].Session
-		principal, metadata, known := t.SessionClient(session)
+		principal, metadata, known := view.SessionClient(t.Table, session)
 		step.Principal, step.SessionMetadata = principal, metadata
 		if !known {
 			// A victim may never have been queued, but then it held what the previous owner wanted.

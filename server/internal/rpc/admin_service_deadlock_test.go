@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/history"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -29,7 +30,7 @@ func TestDeadlockReportOutlivesItsSessions(t *testing.T) {
 		config.History.Applied(&journal.Entry{Appended: start.Add(time.Duration(index) * time.Second), Commands: commands, Effects: effects})
 	}
 	apply(openSessionCommand("first"), openSessionCommand("second"))
-	sessions, _ := node.table.Sessions(lockcmd.DefaultNamespace, 0, 2)
+	sessions, _ := view.Sessions(node.table, lockcmd.DefaultNamespace, 0, 2)
 	for i, name := range []string{"a", "b", "b", "a"} {
 		apply(&lockcmd.Acquire{
 			Caller: lockcmd.Caller{Session: sessions[i%2].ID, Request: uint64(i + 1)}, Owner: "o", WaitLimit: 60_000,
@@ -41,7 +42,7 @@ func TestDeadlockReportOutlivesItsSessions(t *testing.T) {
 		d := mustRead(s.ListDeadlocks(t.Context(), &v1.ListDeadlocksRequest{Stale: true})).GetDeadlocks()[0]
 		steps := d.GetCycle().GetSteps()
 		got := fmt.Sprint(steps[0].GetSessionMetadata(), steps[1].GetSessionMetadata(), d.GetVictim().GetSessionMetadata())
-		if _, _, known := node.table.SessionClient(sessions[0].ID); got != want || known != wantKnown {
+		if _, _, known := view.SessionClient(node.table, sessions[0].ID); got != want || known != wantKnown {
 			t.Errorf("got %q while the session is known: %t, want %q and %t", got, known, want, wantKnown)
 		}
 		for range 15 * 60 {

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -41,7 +42,7 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 		for _, name := range names {
 			info := &v1.NamespaceInfo{Name: name, Restricted: !t.filter.Access.Allows(policy.Read, name, "")}
 			if usage := t.Usage(lockcmd.NamespaceScope, name); !info.GetRestricted() {
-				info.Locks, info.Sessions, info.Waiters = uint64(t.LockCount(name)), uint64(usage.Sessions), uint64(usage.Waiters)
+				info.Locks, info.Sessions, info.Waiters = uint64(view.LockCount(t.Table, name)), uint64(usage.Sessions), uint64(usage.Waiters)
 			}
 			resp.Namespaces = append(resp.Namespaces, info)
 		}
@@ -57,7 +58,7 @@ func (s browseService) ListNamespaces(ctx context.Context, req *v1.ListNamespace
 func (t *tableView) visibleNamespaces(from string, limit int, recorded []string) []string {
 	access, names := t.filter.Access, []string{lockcmd.DefaultNamespace}
 	if access.Allows(policy.Read, policy.Wildcard, "") {
-		names = slices.Concat(names, t.NamespacesWithRecords(), recorded)
+		names = slices.Concat(names, view.NamespacesWithRecords(t.Table), recorded)
 	}
 	for _, role := range access.Roles() {
 		for _, rule := range role.Rules {
@@ -68,8 +69,8 @@ func (t *tableView) visibleNamespaces(from string, limit int, recorded []string)
 		return name == "" || name == policy.Wildcard || name < from || !access.AllowsAny(policy.Read, name, "")
 	})
 	if roots := access.Prefixes(policy.Read, policy.Wildcard); len(roots) > 0 {
-		names = append(names, t.Tenants(lockcmd.NamespaceScope, from, limit, func(name string) bool {
-			return slices.ContainsFunc(roots, func(root string) bool { return root == "" || t.InUse(name, root) })
+		names = append(names, view.Tenants(t.Table, lockcmd.NamespaceScope, from, limit, func(name string) bool {
+			return slices.ContainsFunc(roots, func(root string) bool { return root == "" || view.InUse(t.Table, name, root) })
 		})...)
 	}
 	slices.Sort(names)
@@ -80,7 +81,7 @@ func (s browseService) ListChildren(ctx context.Context, req *v1.ListChildrenReq
 	if err := protoconv.CheckParent(req.GetParent()); err != nil {
 		return nil, apierror.ToConnect(err)
 	}
-	return s.scan(ctx, req, protoconv.Children, req.GetParent(), (*locktable.Table).ScanChildren, req.GetParent())
+	return s.scan(ctx, req, protoconv.Children, req.GetParent(), view.ScanChildren, req.GetParent())
 }
 
 func (s browseService) SearchLocks(ctx context.Context, req *v1.SearchLocksRequest) (*v1.SearchLocksResponse, error) {
@@ -100,10 +101,10 @@ type scanRequest interface {
 }
 
 // scanStep is ScanChildren, whose selector is the parent, or scanMatches, whose selector is the query.
-type scanStep func(t *locktable.Table, namespace, selector string, roots []string, from string, limit int) ([]locktable.LockSummary, string)
+type scanStep func(t *locktable.Table, namespace, selector string, roots []string, from string, limit int) ([]view.LockSummary, string)
 
-func scanMatches(t *locktable.Table, namespace, query string, roots []string, from string, limit int) ([]locktable.LockSummary, string) {
-	return t.ScanMatches(namespace, search.Matcher(query), roots, from, limit)
+func scanMatches(t *locktable.Table, namespace, query string, roots []string, from string, limit int) ([]view.LockSummary, string) {
+	return view.ScanMatches(t, namespace, search.Matcher(query), roots, from, limit)
 }
 
 // scan fills a page from the visible names at or below prefix. Log entries are applied between its steps,
@@ -124,7 +125,7 @@ func (s browseService) scan(
 	for range maxScanSteps {
 		part := &v1.ListChildrenResponse{}
 		err := s.viewTable(ctx, need, part, func(t *tableView) {
-			var locks []locktable.LockSummary
+			var locks []view.LockSummary
 			locks, position = step(t.Table, namespace, selector, t.filter.Subtrees(prefix), position, size-len(resp.Locks))
 			for i := range locks {
 				part.Locks = append(part.Locks, protoconv.LockSummary(&locks[i], t.Time()))
@@ -154,15 +155,15 @@ func (s browseService) ListWaits(ctx context.Context, req *v1.ListWaitsRequest) 
 		return nil, apierror.ToConnect(err)
 	}
 	resp := &v1.ListWaitsResponse{}
-	var list locktable.WaitList
+	var list view.WaitList
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, req.GetPrefix()), resp, func(t *tableView) {
 		match := func(c lockcmd.Claim) bool {
 			return lockname.InSubtree(c.Name, req.GetPrefix()) && t.filter.Visible(c.Name)
 		}
 		if req.GetSample() {
-			list = t.SampleWaits(namespace, match, size)
+			list = view.SampleWaits(t.Table, namespace, match, size)
 		} else {
-			list = t.LongestWaits(namespace, match, after, size)
+			list = view.LongestWaits(t.Table, namespace, match, after, size)
 		}
 		resp.Waits, resp.WaitsTotal, resp.Incomplete = protoconv.Waits(list.Waits, t.Time()), uint32(list.Total), list.Incomplete
 		resp.Stamp = protoconv.TableStamp(t.Table)
@@ -186,7 +187,7 @@ func (s browseService) ListQuotaUsage(ctx context.Context, req *v1.ListQuotaUsag
 	var all []*v1.QuotaUsage
 	err := s.readTable(ctx, false, guard.Requirement{Action: policy.Audit}, resp, func(t *tableView) {
 		list := func(scope lockcmd.QuotaScope, from string) {
-			for _, name := range t.Tenants(scope, from, size+1, func(string) bool { return true }) {
+			for _, name := range view.Tenants(t.Table, scope, from, size+1, func(string) bool { return true }) {
 				all = append(all, protoconv.QuotaUsage(t.Table, scope, name))
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -27,7 +27,7 @@ func (s browseService) GetSession(ctx context.Context, req *v1.GetSessionRequest
 	id, resp := lockcmd.SessionID(req.GetSessionId()), &v1.GetSessionResponse{}
 	err := s.readTable(ctx, req.GetStale(), guard.Requirement{}, resp, func(t *tableView) {
 		if _, visible := t.selectSession(ctx, id, req.GetNamespace()); visible {
-			protoconv.SetSessionDetails(resp, new(t.SessionDetails(id, size)), t.Time())
+			protoconv.SetSessionDetails(resp, new(view.DescribeSession(t.Table, id, size)), t.Time())
 			resp.Stamp = protoconv.TableStamp(t.Table)
 		}
 	})
@@ -41,7 +41,7 @@ func (s browseService) GetSession(ctx context.Context, req *v1.GetSessionRequest
 // selectSession sets the filter to a session's namespace, which must equal namespace unless that is empty.
 // A session is visible to the callers for which ListSessions would list it (HF-15.7).
 func (t *tableView) selectSession(ctx context.Context, id lockcmd.SessionID, namespace string) (exists, visible bool) {
-	principal, actual, known := t.SessionOwner(id)
+	principal, actual, known := view.SessionOwner(t.Table, id)
 	if !known || namespace != "" && namespace != actual {
 		return false, false
 	}
@@ -65,17 +65,17 @@ func (s browseService) PreviewRevoke(ctx context.Context, req *v1.PreviewRevokeR
 	}
 	session, grant := lockcmd.SessionID(req.GetSessionId()), lockcmd.GrantID(req.GetGrantId())
 	resp := &v1.PreviewRevokeResponse{}
-	var preview *locktable.RevokePreview
+	var preview *view.RevokePreview
 	var filter redact.Filter
 	err := s.readTable(ctx, req.GetStale(), guard.Requirement{}, resp, func(t *tableView) {
 		exists, visible := t.selectSession(ctx, session, req.GetNamespace())
 		claims := []lockcmd.Claim{{}} // the whole namespace
 		if grant != 0 {
-			claims = t.ClaimsOf(session, grant)
+			claims = view.ClaimsOf(t.Table, session, grant)
 			visible = exists && anyVisible(t.filter, claims)
 		}
 		if visible {
-			preview, filter, resp.Stamp = t.PreviewRevoke(session, grant, maxPreviewEntries), t.filter, protoconv.TableStamp(t.Table)
+			preview, filter, resp.Stamp = view.PreviewRevoke(t.Table, session, grant, maxPreviewEntries), t.filter, protoconv.TableStamp(t.Table)
 			resp.Allowed = !slices.ContainsFunc(claims, func(c lockcmd.Claim) bool {
 				return !filter.Access.Allows(policy.Revoke, filter.Namespace, c.Name)
 			})
@@ -89,7 +89,7 @@ func (s browseService) PreviewRevoke(ctx context.Context, req *v1.PreviewRevokeR
 }
 
 // setPrediction runs the simulation, which does not block the state machine, and redacts its result.
-func setPrediction(resp *v1.PreviewRevokeResponse, preview *locktable.RevokePreview, filter redact.Filter) error {
+func setPrediction(resp *v1.PreviewRevokeResponse, preview *view.RevokePreview, filter redact.Filter) error {
 	outcomes, err := preview.Simulate()
 	if err != nil {
 		return apierror.ToConnect(apierror.FromError(err))

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -76,9 +77,9 @@ func (s lockService) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.G
 	resp := &v1.GetLockResponse{Lock: &v1.Lock{Name: req.GetName()}}
 	err := s.readTable(ctx, req.GetStale(), need, resp, func(t *tableView) {
 		if t.filter.Visible(req.GetName()) {
-			lock := t.Lock(namespace, req.GetName())
+			lock := view.Lock(t.Table, namespace, req.GetName())
 			resp.Lock = protoconv.Lock(&lock, t.Time())
-			for _, step := range t.CoveredBy(namespace, req.GetName()) {
+			for _, step := range view.CoveredBy(t.Table, namespace, req.GetName()) {
 				resp.Lock.CoveredBy = append(resp.Lock.CoveredBy, protoconv.WaitStep(&step, t.Time()))
 			}
 		}
@@ -101,8 +102,8 @@ func (s lockService) ListLocks(ctx context.Context, req *v1.ListLocksRequest) (*
 	}
 	resp, more := &v1.ListLocksResponse{}, false
 	err := s.readTable(ctx, req.GetStale(), mayReadPartOf(namespace, req.GetPrefix()), resp, func(t *tableView) {
-		var locks []locktable.LockView
-		locks, more = t.LocksIn(namespace, t.filter.Subtrees(req.GetPrefix()), after, size)
+		var locks []view.LockView
+		locks, more = view.LocksIn(t.Table, namespace, t.filter.Subtrees(req.GetPrefix()), after, size)
 		for i := range locks {
 			resp.Locks = append(resp.Locks, protoconv.Lock(&locks[i], t.Time()))
 		}
@@ -134,13 +135,13 @@ func (s lockService) ExplainWait(
 	}
 	resp := &v1.ExplainWaitResponse{}
 	err := s.readTable(ctx, req.GetStale(), need, resp, func(t *tableView) {
-		var explanation locktable.Explanation
+		var explanation view.Explanation
 		if req.GetName() != "" {
-			explanation = t.ExplainLock(namespace, req.GetName(), maxExplainSteps)
+			explanation = view.ExplainLock(t.Table, namespace, req.GetName(), maxExplainSteps)
 		} else {
 			session := lockcmd.SessionID(req.GetSessionId())
-			_, t.filter.Namespace, _ = t.SessionOwner(session)
-			explanation = t.ExplainRequest(session, req.GetRequestId(), maxExplainSteps)
+			_, t.filter.Namespace, _ = view.SessionOwner(t.Table, session)
+			explanation = view.ExplainRequest(t.Table, session, req.GetRequestId(), maxExplainSteps)
 		}
 		resp.Stamp = protoconv.TableStamp(t.Table)
 		resp.Waiting = explanation.Waiting

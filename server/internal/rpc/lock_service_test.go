@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
@@ -69,7 +70,7 @@ func TestListLocksBoundsCopiedClaims(t *testing.T) {
 		}
 		return acquire
 	})
-	if locks, more := n.table.Locks(lockcmd.DefaultNamespace, "", "", 1000); len(locks) != 1 || !more {
+	if locks, more := view.Locks(n.table, lockcmd.DefaultNamespace, "", "", 1000); len(locks) != 1 || !more {
 		t.Errorf("got %d locks with 6,400 claims each, want 1 and another page", len(locks))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -65,12 +66,12 @@ func (s sessionService) ListSessions(ctx context.Context, req *v1.ListSessionsRe
 		if !t.filter.Visible("") {
 			principal = guard.Caller(ctx).Principal
 		}
-		var sessions []locktable.SessionView
-		sessions, more = t.SessionsOf(principal, need.Namespace, after, size)
+		var sessions []view.SessionView
+		sessions, more = view.SessionsOf(t.Table, principal, need.Namespace, after, size)
 		for i := range sessions {
 			after = sessions[i].ID
 			// The caller owns the session or may read its whole namespace, so no metadata is hidden from it.
-			metadata, ok := t.MatchSession(after, match)
+			metadata, ok := view.MatchSession(t.Table, after, match)
 			if ok || strings.Contains(strconv.FormatUint(uint64(after), 10), req.GetQuery()) {
 				info := protoconv.Session(&sessions[i], t.Time())
 				info.MatchedMetadata, resp.Sessions = metadata, append(resp.Sessions, info)
@@ -148,7 +149,7 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 	var err *v1.Error
 	mayProveRevert := false
 	s.Node.View(func(t *locktable.Table) {
-		if owner, _, known := t.SessionOwner(s.id); known && owner != guard.Caller(ctx).Principal {
+		if owner, _, known := view.SessionOwner(t, s.id); known && owner != guard.Caller(ctx).Principal {
 			err = s.Guard.Deny(ctx, guard.Requirement{}, protoconv.ForeignSessionMessage(s.id))
 			return
 		}
@@ -176,7 +177,7 @@ func (s sessionEventSender) repeatReleaseRequests(ctx context.Context) error {
 	for after := lockcmd.GrantID(0); ; {
 		var page []lockcmd.GrantInfo
 		var stamp *v1.Stamp
-		s.Node.View(func(t *locktable.Table) { page, stamp = t.ReleaseRequests(s.id, after), protoconv.TableStamp(t) })
+		s.Node.View(func(t *locktable.Table) { page, stamp = view.ReleaseRequests(t, s.id, after), protoconv.TableStamp(t) })
 		if len(page) == 0 {
 			return nil
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/capacity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -34,8 +35,8 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	since := next.ClusterTime()
 	waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*capacity.CheckInterval })
 
-	var sessions []locktable.SessionView
-	old.node.View(func(table *locktable.Table) { sessions, _ = table.Sessions(lockcmd.DefaultNamespace, 0, 1) })
+	var sessions []view.SessionView
+	old.node.View(func(table *locktable.Table) { sessions, _ = view.Sessions(table, lockcmd.DefaultNamespace, 0, 1) })
 	if err := old.submit(t.Context(), &lockcmd.RevokeSession{Session: sessions[0].ID}); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/metrics"
 )
@@ -27,15 +28,15 @@ func (s *Server) sampleResources(out *metrics.State) {
 
 // sampleSuspectedDeadlocks counts the suspected deadlocks if out is the state of the leader (HF-8.8). It reads
 // each namespace in a separate view, so that Apply waits for at most one bounded search.
-func sampleSuspectedDeadlocks(view func(func(*locktable.Table)), out *metrics.State) {
+func sampleSuspectedDeadlocks(readTable func(func(*locktable.Table)), out *metrics.State) {
 	if !out.Leader {
 		return
 	}
 	var namespaces []string
-	view(func(t *locktable.Table) { namespaces = t.NamespacesWithWaiters() })
+	readTable(func(t *locktable.Table) { namespaces = view.NamespacesWithWaiters(t) })
 	for _, namespace := range namespaces {
-		var found []locktable.SuspectedDeadlock
-		view(func(t *locktable.Table) { found, _ = t.SuspectedDeadlocks(namespace) })
+		var found []view.SuspectedDeadlock
+		readTable(func(t *locktable.Table) { found, _ = view.SuspectedDeadlocks(t, namespace) })
 		for _, d := range found {
 			if len(d.Sessions) == 1 {
 				out.SuspectedInOneSession++

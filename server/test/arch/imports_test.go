@@ -59,7 +59,7 @@ var impureImports = []string{
 
 // isPure reports whether a package runs inside Apply and must therefore be deterministic.
 func isPure(pkg string) bool {
-	return within(pkg, "internal/locktable") || pkg == "internal/policy" || pkg == "internal/lockname"
+	return within(pkg, lockTable) && pkg != lockTable+"/internal/tabletest" || pkg == "internal/policy" || pkg == "internal/lockname"
 }
 
 // pureLibraries are the third-party packages that the lock table may import. The parts that it uses

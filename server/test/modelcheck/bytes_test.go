@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -52,9 +54,9 @@ func applyWithRestoredCopy(t *testing.T, table *locktable.Table, tuning lockcmd.
 	}
 	fx := table.Apply(b)
 	if !reflect.DeepEqual(FromEffects(fx), FromEffects(restored.Apply(b))) || table.Hash() != restored.Hash() {
-		t.Errorf("the restored table diverged:\n%s", lineDiff(table.Dump(), restored.Dump()))
+		t.Errorf("the restored table diverged:\n%s", lineDiff(view.Dump(table), view.Dump(restored)))
 	}
-	if err := table.CheckInvariants(); err != nil {
+	if err := invariant.Check(table); err != nil {
 		t.Error(err)
 	}
 	return fx

@@ -10,7 +10,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // pair applies the same batches to a lock table and to the reference model.
@@ -62,13 +64,13 @@ func (p *pair) apply(b lockcmd.Batch) (fx lockcmd.Effects, difference string) {
 	if difference != "" {
 		return fx, difference
 	}
-	if got, want := observable(p.table.Dump()), dumpModel(p.model); got != want {
+	if got, want := observable(view.Dump(p.table)), dumpModel(p.model); got != want {
 		return fx, "state differs (- table, + model):\n" + lineDiff(got, want)
 	}
 	if difference := p.diffViews(b.Index, fx.Backlog); difference != "" {
 		return fx, difference
 	}
-	if err := p.table.CheckInvariants(); err != nil {
+	if err := invariant.Check(p.table); err != nil {
 		return fx, "invariant violated: " + err.Error()
 	}
 	if difference := p.diffRecords(b, fx, batch.Commands, want); difference != "" {
@@ -112,9 +114,9 @@ func (p *pair) restore() string {
 	case err != nil:
 		return "restore: " + err.Error()
 	case restored.Hash() != p.table.Hash():
-		return "state hash changed after restore:\n" + lineDiff(p.table.Dump(), restored.Dump())
-	case restored.CheckInvariants() != nil:
-		return "invariant violated after restore: " + restored.CheckInvariants().Error()
+		return "state hash changed after restore:\n" + lineDiff(view.Dump(p.table), view.Dump(restored))
+	case invariant.Check(restored) != nil:
+		return "invariant violated after restore: " + invariant.Check(restored).Error()
 	}
 	if err := checkExport(restored); err != nil {
 		return "export: " + err.Error()

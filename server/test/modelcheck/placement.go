@@ -9,7 +9,9 @@ import (
 
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // moves is the generator's state for the commands of HF-30.
@@ -102,8 +104,8 @@ func checkExport(source *locktable.Table) error {
 	}
 	got, gotErr := target.CheckExport(namespace, false)
 	want, wantErr := source.CheckExport(namespace, false)
-	if got != want || len(target.Freezes(namespace)) != len(source.Freezes(namespace)) {
-		return fmt.Errorf("imported %d of %d bytes of tombstones and the freezes %v", got, want, target.Freezes(namespace))
+	if got != want || len(view.Freezes(target, namespace)) != len(view.Freezes(source, namespace)) {
+		return fmt.Errorf("imported %d of %d bytes of tombstones and the freezes %v", got, want, view.Freezes(target, namespace))
 	}
-	return errors.Join(gotErr, wantErr, target.CheckInvariants())
+	return errors.Join(gotErr, wantErr, invariant.Check(target))
 }

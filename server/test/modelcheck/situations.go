@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // A situation is the shape of a request together with the condition that it meets. Counting outcomes does not
@@ -54,33 +55,33 @@ func allSituations() (all []situation) {
 func situationOf(t *locktable.Table, command lockcmd.Command) situation {
 	var shape, name string
 	var basis lockcmd.GrantID // the grant that the request builds on
-	_, namespace, _ := t.SessionOwner(command.Subject().Session)
+	_, namespace, _ := view.SessionOwner(t, command.Subject().Session)
 	if c, ok := command.(*lockcmd.Acquire); ok && c.WaitLimit > 0 {
 		name = c.Claims[0].Name
 		if c.Session == 0 {
 			namespace = c.Namespace
 		}
-		shape, basis = acquireShape(c, t.Lock(namespace, name).Holders)
+		shape, basis = acquireShape(c, view.Lock(t, namespace, name).Holders)
 	} else if c, ok := command.(*lockcmd.Convert); ok && c.WaitLimit > 0 {
-		shape, name, basis = convertShape(c, t.ClaimsOf(c.Session, c.Grant)), c.Name, c.Grant
+		shape, name, basis = convertShape(c, view.ClaimsOf(t, c.Session, c.Grant)), c.Name, c.Grant
 	}
 	if shape == "" {
 		return situation{}
 	}
-	switch lock := t.Lock(namespace, name); {
+	switch lock := view.Lock(t, namespace, name); {
 	case t.GraceRemaining() > 0:
 		return situation{shape, conditionGrace}
 	case t.Placement(namespace).State == lockcmd.Draining:
 		return situation{shape, conditionDraining}
 	case lock.Freeze != nil:
 		return situation{shape, conditionFrozen}
-	case slices.ContainsFunc(lock.Holders, func(h locktable.HolderView) bool { return h.Grant.ID == basis && h.Grant.Notice != nil }):
+	case slices.ContainsFunc(lock.Holders, func(h view.HolderView) bool { return h.Grant.ID == basis && h.Grant.Notice != nil }):
 		return situation{shape, conditionRecalled}
 	}
 	return situation{shape, conditionNone}
 }
 
-func acquireShape(c *lockcmd.Acquire, holders []locktable.HolderView) (shape string, basis lockcmd.GrantID) {
+func acquireShape(c *lockcmd.Acquire, holders []view.HolderView) (shape string, basis lockcmd.GrantID) {
 	for _, h := range holders {
 		if slices.ContainsFunc(c.Parents, func(p lockcmd.GrantRef) bool { return p.Grant == h.Grant.ID }) {
 			return shapeNested, h.Grant.ID

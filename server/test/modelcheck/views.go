@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/conformance/model"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // diffViews compares the read API (HF-9.1): a namespace's lock names, one lock, its sessions and
@@ -18,7 +19,7 @@ func (p *pair) diffViews(index uint64, backlog bool) string {
 	namespace := []string{"default", "other"}[index%2]
 	names := lockNames(p.model, namespace)
 	var seen []string
-	views, _ := p.table.Locks(namespace, "", "", math.MaxInt)
+	views, _ := view.Locks(p.table, namespace, "", "", math.MaxInt)
 	for _, v := range views {
 		seen = append(seen, v.Name)
 	}
@@ -120,7 +121,7 @@ func lockInModel(m *model.Table, namespace, name string) string {
 
 func lockInTable(t *locktable.Table, namespace, name string) string {
 	var b strings.Builder
-	v := t.Lock(namespace, name)
+	v := view.Lock(t, namespace, name)
 	for _, h := range v.Holders {
 		fmt.Fprintf(&b, holderFormat, h.Grant.ID, ownerOf(h.Session, h.Owner), h.Mode, h.Implied,
 			h.Ending, h.GrantedAt, h.Metadata, h.SessionMetadata)
@@ -149,7 +150,7 @@ func ownerOf(session lockcmd.SessionID, key string) string {
 
 func sessionsInTable(t *locktable.Table, namespace string) string {
 	var b strings.Builder
-	views, _ := t.Sessions(namespace, 0, math.MaxInt)
+	views, _ := view.Sessions(t, namespace, 0, math.MaxInt)
 	for _, s := range views {
 		fmt.Fprintf(&b, sessionFormat, s.ID, s.Principal, s.Metadata, s.TTL, s.Deadline, s.OpenedAt, s.Implicit,
 			s.Grants, s.Waiting)

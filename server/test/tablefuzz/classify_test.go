@@ -4,14 +4,14 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 // prediction is the result of Classify for a command that is about to be applied (HF-16.4).
 type prediction struct {
-	locktable.Classification
+	view.Classification
 	command  lockcmd.Command
 	access   *policy.Access
 	sessions []*session      // known before the command
@@ -27,8 +27,8 @@ func (w *world) predict(proposals []proposal, batch lockcmd.Batch) *prediction {
 	}
 	p := &prediction{command: batch.Commands[0], sessions: w.sessions}
 	p.access = w.table.AdmissionState().Policy.For(p.command.Sender())
-	p.Classification = w.table.Classify(p.command, p.access)
-	p.claims = w.table.ClaimsOf(p.command.Subject().Session, p.command.Subject().Grant)
+	p.Classification = view.Classify(w.table, p.command, p.access)
+	p.claims = view.ClaimsOf(w.table, p.command.Subject().Session, p.command.Subject().Grant)
 	return p
 }
 
@@ -41,32 +41,32 @@ func (p *prediction) check(effects *lockcmd.Effects) {
 	if want := p.classesOf(r, effects.Events); !slices.Contains(want, p.Class) {
 		failf("Classify returned class %d for %s, but the result %s needs one of %v", p.Class, describe(p.command), describe(r), want)
 	}
-	isTenant := p.Class != locktable.ClassDenied && p.Class != locktable.ClassAdmin
+	isTenant := p.Class != view.ClassDenied && p.Class != view.ClassAdmin
 	if isTenant && r.Namespace != "" && p.Namespace != r.Namespace {
 		failf("Classify charges %s to namespace %q, but the result is %s", describe(p.command), p.Namespace, describe(r))
 	}
-	if _, ok := p.command.(*lockcmd.Release); ok && p.Class == locktable.ClassCleanup && p.Repeats != int(r.Grant.Depth) {
+	if _, ok := p.command.(*lockcmd.Release); ok && p.Class == view.ClassCleanup && p.Repeats != int(r.Grant.Depth) {
 		failf("Classify allows %d further releases, but the result is %s", p.Repeats, describe(r))
 	}
 }
 
 // classesOf derives the acceptable classes from the command's result.
-func (p *prediction) classesOf(r *lockcmd.Result, events []lockcmd.Event) []locktable.Class {
+func (p *prediction) classesOf(r *lockcmd.Result, events []lockcmd.Event) []view.Class {
 	class := p.classOf(r, events)
-	classes := []locktable.Class{class}
+	classes := []view.Class{class}
 	// A sender who has lost access pays for whatever has no effect.
 	acquire, isAcquire := p.command.(*lockcmd.Acquire)
 	lostAccess := !p.access.AllowsAny(policy.Lock, r.Namespace, "") || isAcquire && acquire.DeniedClaim(p.access, r.Namespace).Name != ""
-	if lostAccess && (class == locktable.ClassRedundant || class == locktable.ClassRetry) {
-		classes = append(classes, locktable.ClassDenied)
+	if lostAccess && (class == view.ClassRedundant || class == view.ClassRetry) {
+		classes = append(classes, view.ClassDenied)
 	}
 	// A command that acknowledges its own ID is stale, but looks like a retry until it is applied.
 	if r.Rejection == lockcmd.StaleRequest && acknowledgesItself(p.command) {
-		classes = append(classes, locktable.ClassRetry)
+		classes = append(classes, view.ClassRetry)
 	}
 	// Whatever reuses the ID of a denied request is charged as a denial.
 	if r.Rejection == lockcmd.RequestIDReused {
-		classes = append(classes, locktable.ClassDenied)
+		classes = append(classes, view.ClassDenied)
 	}
 	return classes
 }
@@ -76,59 +76,59 @@ func acknowledgesItself(command lockcmd.Command) bool {
 	return acked.IsValid() && acked.Uint() >= command.Subject().Request
 }
 
-func (p *prediction) classOf(r *lockcmd.Result, events []lockcmd.Event) locktable.Class {
+func (p *prediction) classOf(r *lockcmd.Result, events []lockcmd.Event) view.Class {
 	rejectedAs := func(reasons ...lockcmd.Rejection) bool { return slices.Contains(reasons, r.Rejection) }
 	switch p.command.(type) { //nolint:gochecksumtype // the other commands are classified below
 	case *lockcmd.RecordAction:
-		return locktable.ClassAdmin
+		return view.ClassAdmin
 	case *lockcmd.SetPolicy, *lockcmd.CreateToken, *lockcmd.RevokeToken, *lockcmd.EndGrace:
-		return classIf(rejectedAs(lockcmd.AccessDenied), locktable.ClassDenied, locktable.ClassAdmin)
+		return classIf(rejectedAs(lockcmd.AccessDenied), view.ClassDenied, view.ClassAdmin)
 	case *lockcmd.RevokeGrant, *lockcmd.RevokeSession:
-		return classIf(r.Outcome == lockcmd.Done, locktable.ClassCleanup, locktable.ClassDenied)
+		return classIf(r.Outcome == lockcmd.Done, view.ClassCleanup, view.ClassDenied)
 	case *lockcmd.Freeze, *lockcmd.Thaw, *lockcmd.RequestRelease, *lockcmd.ClearTombstone:
 		if p.access.AllowsCluster(policy.Admin) {
-			return locktable.ClassAdmin
+			return view.ClassAdmin
 		}
-		return classIf(rejectedAs(lockcmd.AccessDenied, lockcmd.NotHolder, lockcmd.NoSuchTombstone), locktable.ClassDenied, locktable.ClassWork)
+		return classIf(rejectedAs(lockcmd.AccessDenied, lockcmd.NotHolder, lockcmd.NoSuchTombstone), view.ClassDenied, view.ClassWork)
 	}
 	_, isRenew := p.command.(*lockcmd.Renew)
 	inEndedSession := p.command.Subject().Session != 0 && r.SessionDeadline == 0
 	switch {
 	case isRenew && (p.isRetry(r) || rejectedAs(lockcmd.StaleRequest)):
-		return classIf(p.claims != nil, locktable.ClassRenewal, locktable.ClassRedundant) // the request ID does not matter
+		return classIf(p.claims != nil, view.ClassRenewal, view.ClassRedundant) // the request ID does not matter
 	case rejectedAs(lockcmd.AccessDenied, lockcmd.PermissionDenied, lockcmd.SessionNotFound):
-		return locktable.ClassDenied
+		return view.ClassDenied
 	case p.isRetry(r):
-		return classIf(inEndedSession && r.First != 0, locktable.ClassRedundant, locktable.ClassRetry)
+		return classIf(inEndedSession && r.First != 0, view.ClassRedundant, view.ClassRetry)
 	case rejectedAs(lockcmd.SessionExpired, lockcmd.StaleRequest, lockcmd.NotHolder):
-		return locktable.ClassRedundant
+		return view.ClassRedundant
 	}
 	switch c := p.command.(type) { //nolint:gochecksumtype // the other commands are work
 	case *lockcmd.RenewSession, *lockcmd.Renew:
-		return locktable.ClassRenewal
+		return view.ClassRenewal
 	case *lockcmd.CloseSession, *lockcmd.Release:
-		return locktable.ClassCleanup
+		return view.ClassCleanup
 	case *lockcmd.Cancel:
 		endedWait := slices.ContainsFunc(events, func(e lockcmd.Event) bool { return e.Kind == lockcmd.EventOutcome && e.At == r.At })
-		return classIf(endedWait, locktable.ClassCleanup, locktable.ClassRedundant)
+		return classIf(endedWait, view.ClassCleanup, view.ClassRedundant)
 	case *lockcmd.Convert:
 		return p.classOfConversion(c, r)
 	}
-	return locktable.ClassWork
+	return view.ClassWork
 }
 
-func (p *prediction) classOfConversion(c *lockcmd.Convert, r *lockcmd.Result) locktable.Class {
+func (p *prediction) classOfConversion(c *lockcmd.Convert, r *lockcmd.Result) view.Class {
 	i := slices.IndexFunc(p.claims, func(held lockcmd.Claim) bool { return held.Name == c.Name || c.Name == "" && len(p.claims) == 1 })
 	switch {
 	case i < 0:
-		return locktable.ClassRedundant
+		return view.ClassRedundant
 	case !p.claims[i].Mode.Covers(c.Mode): // an upgrade is charged even if it is rejected
 		isDenied := r.Outcome == lockcmd.Rejected && !p.access.Allows(policy.Lock, r.Namespace, p.claims[i].Name)
-		return classIf(isDenied, locktable.ClassDenied, locktable.ClassWork)
+		return classIf(isDenied, view.ClassDenied, view.ClassWork)
 	case r.Outcome == lockcmd.Rejected || p.claims[i].Mode == c.Mode:
-		return locktable.ClassRedundant
+		return view.ClassRedundant
 	}
-	return locktable.ClassCleanup
+	return view.ClassCleanup
 }
 
 // isRetry reports whether the table recognized the command's request ID or nonce.
@@ -137,7 +137,7 @@ func (p *prediction) isRetry(r *lockcmd.Result) bool {
 	return foundByNonce || r.First != 0 || r.Rejection == lockcmd.RequestIDReused || r.Outcome == lockcmd.Queued && r.Arrival != r.At
 }
 
-func classIf(condition bool, then, otherwise locktable.Class) locktable.Class {
+func classIf(condition bool, then, otherwise view.Class) view.Class {
 	if condition {
 		return then
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // ledger is what the clients know from results and events. It checks that every wait and every grant starts and
@@ -66,7 +67,7 @@ func (l *ledger) record(table *locktable.Table, commands []lockcmd.Command, effe
 		if r.Outcome == lockcmd.OutcomeNone || (r.Outcome == lockcmd.Rejected) != (r.Rejection != lockcmd.NoRejection) {
 			failf("%s has the result %s", describe(commands[i]), describe(r))
 		}
-		if principal, namespace, known := table.SessionOwner(r.Session); known {
+		if principal, namespace, known := view.SessionOwner(table, r.Session); known {
 			l.noteSession(r.Session, principal, namespace)
 		}
 	}

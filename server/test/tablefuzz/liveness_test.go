@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // maxRounds bounds the entries that a backlog or the remaining waiters of a script may take.
@@ -18,7 +18,7 @@ func (w *world) finishWaiters() {
 	w.logf("the operator lifts all holds, and the holders finish")
 	for round := 0; len(w.waiters) > 0; round++ {
 		if round == maxRounds || !w.backlog && !w.liftHolds() && !w.releaseIdleGrants() && !w.advanceToNextDeadline() {
-			failf("%d requests wait although every holder that can finish has finished:\n%s", len(w.waiters), w.table.Dump())
+			failf("%d requests wait although every holder that can finish has finished:\n%s", len(w.waiters), view.Dump(w.table))
 		}
 		w.commit()
 	}
@@ -27,7 +27,7 @@ func (w *world) finishWaiters() {
 // liftHolds proposes to end the freezes and drains.
 func (w *world) liftHolds() bool {
 	for _, namespace := range namespaces {
-		for _, f := range w.table.Freezes(namespace) {
+		for _, f := range view.Freezes(w.table, namespace) {
 			w.propose(&lockcmd.Thaw{Namespace: namespace, Prefix: f.Prefix})
 		}
 		if p := w.table.Placement(namespace); p.State == lockcmd.Draining || p.State == lockcmd.Revoking {
@@ -42,11 +42,11 @@ func (w *world) liftHolds() bool {
 func (w *world) releaseIdleGrants() bool {
 	var enclosing []lockcmd.GrantID
 	for _, namespace := range namespaces {
-		waits := w.table.LongestWaits(namespace, func(lockcmd.Claim) bool { return true }, lockcmd.Index{}, len(w.waiters)).Waits
+		waits := view.LongestWaits(w.table, namespace, func(lockcmd.Claim) bool { return true }, lockcmd.Index{}, len(w.waiters)).Waits
 		for _, wait := range waits {
 			for _, parent := range wait.Waiter.Parents {
 				// An owner never waits for itself (HF-8.1), so it must list the parent in all of its requests.
-				if !slices.ContainsFunc(waits, func(other locktable.WaitView) bool {
+				if !slices.ContainsFunc(waits, func(other view.WaitView) bool {
 					return other.Waiter.Session == wait.Waiter.Session && other.Waiter.Owner == wait.Waiter.Owner && !slices.Contains(other.Waiter.Parents, parent)
 				}) {
 					enclosing = append(enclosing, parent)
@@ -92,14 +92,14 @@ func (w *world) endEverything() {
 		w.commit()
 		for round := 0; w.backlog; round++ {
 			if round == maxRounds {
-				failf("the backlog does not drain:\n%s", w.table.Dump())
+				failf("the backlog does not drain:\n%s", view.Dump(w.table))
 			}
 			w.commit()
 		}
 	}
 	for _, namespace := range namespaces {
-		if usage := w.table.Usage(lockcmd.NamespaceScope, namespace); usage != (lockcmd.Usage{}) || w.table.LockCount(namespace) > 0 {
-			failf("namespace %s still uses %+v:\n%s", namespace, usage, w.table.Dump())
+		if usage := w.table.Usage(lockcmd.NamespaceScope, namespace); usage != (lockcmd.Usage{}) || view.LockCount(w.table, namespace) > 0 {
+			failf("namespace %s still uses %+v:\n%s", namespace, usage, view.Dump(w.table))
 		}
 	}
 	w.consumers.checkHistoryIsClosed(w.table)

@@ -39,10 +39,11 @@ func currentSchema(t *testing.T) schema {
 	}
 	sizes := enumSizes(t)
 	for _, name := range storedEnums {
-		if sizes[name] == 0 {
+		size := sizes[strings.ToLower(name)]
+		if size == 0 {
 			t.Fatalf("package locktable has no constants of type %s", name)
 		}
-		s[fmt.Sprintf("constants %s %d", name, sizes[name])] = true
+		s[fmt.Sprintf("constants %s %d", name, size)] = true
 	}
 	for _, limits := range []any{lockcmd.DefaultTuning, lockcmd.DefaultLimits} {
 		for field, value := range reflect.ValueOf(limits).Fields() {
@@ -77,11 +78,11 @@ func (s schema) addMessage(message protoreflect.MessageDescriptor) {
 	}
 }
 
-// enumSizes returns the length of the constant declarations of each type. It reads the source, because most of
-// the types are not exported.
+// enumSizes returns the length of the constant declarations of each type, by its name in lower case. It reads
+// the source, because some of the types are internal.
 func enumSizes(t *testing.T) map[string]int {
 	var paths []string
-	for _, dir := range []string{".", "lockcmd"} {
+	for _, dir := range []string{"lockcmd", "internal/encoding", "internal/state"} {
 		matches, err := filepath.Glob(filepath.Join("../../internal/locktable", dir, "*.go"))
 		noError(t, err)
 		paths = append(paths, matches...)
@@ -93,7 +94,7 @@ func enumSizes(t *testing.T) map[string]int {
 		for _, declaration := range file.Decls {
 			if block, ok := declaration.(*ast.GenDecl); ok && block.Tok == token.CONST {
 				if name, ok := block.Specs[0].(*ast.ValueSpec).Type.(*ast.Ident); ok {
-					sizes[name.Name] += len(block.Specs)
+					sizes[strings.ToLower(name.Name)] += len(block.Specs)
 				}
 			}
 		}

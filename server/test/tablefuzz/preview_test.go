@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // A preview runs the real rules, but only on the grants and requests that it finds to be connected to its target.
@@ -59,9 +60,9 @@ func (f *future) runUntil(end lockcmd.Millis) lockcmd.Millis {
 // tombstones returns the deadline of each tombstone.
 func (f *future) tombstones(namespace string) map[lockcmd.GrantID]lockcmd.Millis {
 	deadlines := map[lockcmd.GrantID]lockcmd.Millis{}
-	locks, _ := f.table.Locks(namespace, "", "", pageSize)
+	locks, _ := view.Locks(f.table, namespace, "", "", pageSize)
 	for i := range locks {
-		for _, ts := range f.table.Lock(namespace, locks[i].Name).Tombstones {
+		for _, ts := range view.Lock(f.table, namespace, locks[i].Name).Tombstones {
 			deadlines[ts.Grant] = ts.Until
 		}
 	}
@@ -69,7 +70,7 @@ func (f *future) tombstones(namespace string) map[lockcmd.GrantID]lockcmd.Millis
 }
 
 // comparePreview requires that each predicted outcome occurs, and that the revocation affects no other request.
-func (w *world) comparePreview(session lockcmd.SessionID, id lockcmd.GrantID, outcomes []locktable.PredictedOutcome) {
+func (w *world) comparePreview(session lockcmd.SessionID, id lockcmd.GrantID, outcomes []view.PredictedOutcome) {
 	var revoke lockcmd.Command = &lockcmd.RevokeGrant{Session: session, Grant: id}
 	if id == 0 {
 		revoke = &lockcmd.RevokeSession{Session: session}
@@ -94,11 +95,11 @@ func (w *world) comparePreview(session lockcmd.SessionID, id lockcmd.GrantID, ou
 	}
 	for _, r := range w.waiters {
 		predicted := untouched.endings[r.arrival]
-		if i := slices.IndexFunc(outcomes, func(o locktable.PredictedOutcome) bool { return o.Waiter.Arrival == r.arrival }); i >= 0 {
+		if i := slices.IndexFunc(outcomes, func(o view.PredictedOutcome) bool { return o.Waiter.Arrival == r.arrival }); i >= 0 {
 			predicted = ending{outcomes[i].Outcome, outcomes[i].Delay}
 		}
 		if got := until(revoked.endings[r.arrival]); got != until(predicted) {
-			failf("after %s, request %v ends with %+v, but the preview implies %+v:\n%s", describe(revoke), r.arrival, got, predicted, w.table.Dump())
+			failf("after %s, request %v ends with %+v, but the preview implies %+v:\n%s", describe(revoke), r.arrival, got, predicted, view.Dump(w.table))
 		}
 	}
 }

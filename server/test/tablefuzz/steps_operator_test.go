@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -24,7 +25,7 @@ func (w *world) freeze(s step) {
 // thaw takes a freeze or, if there is none, a prefix.
 func (w *world) thaw(s step) {
 	request := &v1.ThawRequest{Namespace: namespace(s), Prefix: pick(s.at(0), prefixes...)}
-	if freezes := w.table.Freezes(namespace(s)); len(freezes) > 0 {
+	if freezes := view.Freezes(w.table, namespace(s)); len(freezes) > 0 {
 		request.Prefix = pick(s.at(0), freezes...).Prefix
 	}
 	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_Thaw{Thaw: request}})

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 
@@ -18,7 +19,7 @@ func (w *world) readViews() {
 	w.logf("  read the views")
 	before := w.table.Hash()
 	for _, namespace := range namespaces {
-		if w.table.LockCount(namespace) > 0 {
+		if view.LockCount(w.table, namespace) > 0 {
 			w.readLocks(namespace)
 			w.browse(namespace)
 		}
@@ -31,12 +32,12 @@ func (w *world) readViews() {
 		w.readSession(s)
 	}
 	for _, r := range w.waiters {
-		w.checkExplanation(w.table.ExplainRequest(r.session.id, r.request, pageSize))
+		w.checkExplanation(view.ExplainRequest(w.table, r.session.id, r.request, pageSize))
 	}
 	if g := newest(len(w.calls), w.grants); g != nil && len(w.waiters) > 0 { // only one, because each builds a table
 		w.preview(g.session.id, pick(len(w.sessions), g.id, 0))
 	}
-	w.table.Tenants(lockcmd.PrincipalScope, "", pageSize, func(string) bool { return true })
+	view.Tenants(w.table, lockcmd.PrincipalScope, "", pageSize, func(string) bool { return true })
 	w.consumers.readReports(w.table)
 	if w.table.Hash() != before {
 		failf("a view changed the state hash")
@@ -45,20 +46,20 @@ func (w *world) readViews() {
 
 func (w *world) readLocks(namespace string) {
 	now := w.table.Time()
-	locks, _ := w.table.Locks(namespace, "", "", pageSize)
+	locks, _ := view.Locks(w.table, namespace, "", "", pageSize)
 	for i := range locks {
-		lock := protoconv.Lock(new(w.table.Lock(namespace, locks[i].Name)), now)
+		lock := protoconv.Lock(new(view.Lock(w.table, namespace, locks[i].Name)), now)
 		if partial.Visible(lock.GetName()) {
 			lock.Freeze = nil // may be on a hidden ancestor, whose name is part of the visible one
 			checkRedacted(&v1.GetLockResponse{Lock: lock})
 		}
-		w.checkExplanation(w.table.ExplainLock(namespace, locks[i].Name, 3))
+		w.checkExplanation(view.ExplainLock(w.table, namespace, locks[i].Name, 3))
 	}
-	w.table.LocksIn(namespace, visibleNames, "", 1)
-	for _, d := range w.table.Deadlocks(namespace, pageSize) {
+	view.LocksIn(w.table, namespace, visibleNames, "", 1)
+	for _, d := range view.Deadlocks(w.table, namespace, pageSize) {
 		checkRedacted(&v1.ListDeadlocksResponse{Deadlocks: []*v1.Deadlock{protoconv.Deadlock(&d, now)}})
 	}
-	suspected, _ := w.table.SuspectedDeadlocks(namespace)
+	suspected, _ := view.SuspectedDeadlocks(w.table, namespace)
 	for _, d := range suspected {
 		checkRedacted(&v1.ListDeadlocksResponse{Suspected: []*v1.SuspectedDeadlock{protoconv.SuspectedDeadlock(d, now)}})
 	}
@@ -66,40 +67,40 @@ func (w *world) readLocks(namespace string) {
 
 func (w *world) browse(namespace string) {
 	now, roots := w.table.Time(), partial.Subtrees("")
-	w.table.ScanChildren(namespace, "", []string{""}, "", 2)
-	w.table.ScanChildren(namespace, names[0], partial.Subtrees(names[0]), "", pageSize)
-	matches, _ := w.table.ScanMatches(namespace, search.Matcher("x"), roots, "", pageSize)
+	view.ScanChildren(w.table, namespace, "", []string{""}, "", 2)
+	view.ScanChildren(w.table, namespace, names[0], partial.Subtrees(names[0]), "", pageSize)
+	matches, _ := view.ScanMatches(w.table, namespace, search.Matcher("x"), roots, "", pageSize)
 	found := &v1.SearchLocksResponse{}
 	for i := range matches {
 		found.Locks = append(found.Locks, protoconv.LockSummary(&matches[i], now))
 	}
 	checkRedacted(found)
-	waits := w.table.LongestWaits(namespace, func(c lockcmd.Claim) bool { return partial.Visible(c.Name) }, lockcmd.Index{}, pageSize).Waits
+	waits := view.LongestWaits(w.table, namespace, func(c lockcmd.Claim) bool { return partial.Visible(c.Name) }, lockcmd.Index{}, pageSize).Waits
 	checkRedacted(&v1.ListWaitsResponse{Waits: protoconv.Waits(waits, now)})
-	w.table.CurrentWaits(namespace, "", pageSize)
-	w.table.OldestGrants(namespace, "", 2, func(string, lockcmd.GrantHolder) {})
-	w.table.Sessions(namespace, 0, 2)
+	view.CurrentWaits(w.table, namespace, "", pageSize)
+	view.OldestGrants(w.table, namespace, "", 2, func(string, lockcmd.GrantHolder) {})
+	view.Sessions(w.table, namespace, 0, 2)
 }
 
 func (w *world) readSession(s *session) {
-	if _, alive := w.table.Session(s.id); !alive {
+	if _, alive := view.Session(w.table, s.id); !alive {
 		marshal(protoconv.MissingSessionError(w.table, s.id))
 		return
 	}
 	response := &v1.GetSessionResponse{}
-	protoconv.SetSessionDetails(response, new(w.table.SessionDetails(s.id, pageSize)), w.table.Time())
+	protoconv.SetSessionDetails(response, new(view.DescribeSession(w.table, s.id, pageSize)), w.table.Time())
 	checkRedacted(response)
-	for _, g := range w.table.ReleaseRequests(s.id, 0) {
+	for _, g := range view.ReleaseRequests(w.table, s.id, 0) {
 		marshal(protoconv.PendingReleaseRequest(&g, nil))
 	}
 }
 
-func (w *world) checkExplanation(e locktable.Explanation) {
+func (w *world) checkExplanation(e view.Explanation) {
 	if !e.Waiting {
 		return
 	}
 	if len(e.Steps) == 0 && !w.backlog {
-		failf("nothing explains why a request waits: %s\n%s", describe(e.Waiter), w.table.Dump())
+		failf("nothing explains why a request waits: %s\n%s", describe(e.Waiter), view.Dump(w.table))
 	}
 	response := &v1.ExplainWaitResponse{Waiting: true, Waiter: protoconv.Waiter(&e.Waiter, w.table.Time())}
 	for i := range e.Steps {
@@ -110,7 +111,7 @@ func (w *world) checkExplanation(e locktable.Explanation) {
 
 // preview simulates the revocation of a grant or, if id is 0, of a session.
 func (w *world) preview(session lockcmd.SessionID, id lockcmd.GrantID) {
-	preview := w.table.PreviewRevoke(session, id, pageSize)
+	preview := view.PreviewRevoke(w.table, session, id, pageSize)
 	if preview == nil {
 		return
 	}

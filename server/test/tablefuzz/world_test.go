@@ -11,7 +11,9 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
@@ -57,7 +59,7 @@ type proposal struct {
 
 // openSnapshot is a snapshot that is read after later entries have changed the table.
 type openSnapshot struct {
-	*locktable.Snapshot
+	locktable.Snapshot
 	since []lockcmd.Batch
 	delay int // number of entries after which it is read
 }
@@ -160,7 +162,7 @@ func (w *world) commit() []lockcmd.Result {
 		failf("the log codec or Apply changed the commands from %s to %s", describe(entry.Commands), describe(decoded.Commands))
 	}
 	w.backlog = effects.Backlog
-	must("check the invariants", w.table.CheckInvariants())
+	must("check the invariants", invariant.Check(w.table))
 	w.follow(batch, &effects)
 	w.record(w.table, batch.Commands, &effects)
 	w.consumers.applied(w.sessions, batch.Commands, &effects)
@@ -181,7 +183,7 @@ func (w *world) validate(p *proposal) {
 	}
 	access := w.table.AdmissionState().Policy.For(sender.Principal, sender.Groups)
 	for _, c := range commands {
-		w.table.Classify(c, access)
+		view.Classify(w.table, c, access)
 		c.Size()
 		c.Idempotent()
 		if acquire, ok := c.(*lockcmd.Acquire); ok {
@@ -229,7 +231,7 @@ func (w *world) restoreIfDue() {
 	must("read the snapshot", err)
 	w.follower, err = locktable.RestoreWithTuning(w.tuning, bytes.NewReader(image))
 	must("restore the snapshot", err)
-	must("check the invariants after a restore", w.follower.CheckInvariants())
+	must("check the invariants after a restore", invariant.Check(w.follower))
 	for _, batch := range w.saving.since {
 		w.follower.Apply(batch)
 	}
@@ -267,6 +269,6 @@ func compareLists[T any](what string, got, want []T) {
 
 func (w *world) compareState() {
 	if w.follower.Hash() != w.table.Hash() {
-		failf("the restored follower has the state\n%s\nbut the leader has\n%s", w.follower.Dump(), w.table.Dump())
+		failf("the restored follower has the state\n%s\nbut the leader has\n%s", view.Dump(w.follower), view.Dump(w.table))
 	}
 }

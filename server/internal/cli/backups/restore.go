@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
@@ -148,7 +149,7 @@ func checkBackupState(state *backup.State, maxAge time.Duration) error {
 			return err
 		}
 	}
-	if err := state.Table.CheckInvariants(); err != nil {
+	if err := invariant.Check(state.Table); err != nil {
 		return fmt.Errorf("the state at %v is inconsistent: %w", state.Point, err)
 	}
 	return nil

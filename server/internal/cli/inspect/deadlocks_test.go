@@ -8,8 +8,8 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
@@ -17,7 +17,7 @@ import (
 // HF-8.8: each suspected deadlock shows its sessions, names, durations and a remedy.
 func TestPrintSuspectedDeadlocks(t *testing.T) {
 	a := lockcmd.Claim{Name: "a", Mode: lockcmd.S}
-	own := protoconv.SuspectedDeadlock(locktable.SuspectedDeadlock{Since: 3000, Sessions: []locktable.SuspectedSession{
+	own := protoconv.SuspectedDeadlock(view.SuspectedDeadlock{Since: 3000, Sessions: []view.SuspectedSession{
 		{ID: 7, Principal: "bank", Metadata: "teller\x1b", Held: a, Grant: 4, GrantedAt: 1000, Wanted: a, ArrivedAt: 3000, BehindWaiter: true},
 	}}, 15_000)
 	hidden := &holdfastv1.SuspectedSession{Held: &holdfastv1.Claim{Name: redact.Name}, Wanted: &holdfastv1.Claim{Name: redact.Name}}

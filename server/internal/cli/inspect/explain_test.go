@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
@@ -22,7 +23,7 @@ func TestExplanationIsATree(t *testing.T) {
 		})
 	}
 	table.Apply(lockcmd.Batch{Index: 1, Commands: commands})
-	e := table.ExplainLock("default", "a", 64)
+	e := view.ExplainLock(table, "default", "a", 64)
 	res := &holdfastv1.ExplainWaitResponse{Waiting: true, Waiter: protoconv.Waiter(&e.Waiter, 0)}
 	for i := range e.Steps {
 		res.Steps = append(res.Steps, protoconv.WaitStep(&e.Steps[i], 0))

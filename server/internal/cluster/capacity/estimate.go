@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // The lock table divides a capacity among the principals (HF-16.11). It counts nominal sizes, of which
@@ -95,7 +96,7 @@ func (w *monitor) updateCapacity(ctx context.Context, status *locktable.Status) 
 	}
 	var principal string
 	wasAtShare := w.capacity.atShare
-	w.View(func(t *locktable.Table) { principal, w.capacity.atShare = t.LargestPrincipal() })
+	w.View(func(t *locktable.Table) { principal, w.capacity.atShare = view.LargestPrincipal(t) })
 	if w.capacity.atShare && !wasAtShare {
 		w.Logger.Warn("a principal has reached its share of memory; rejecting its new sessions, grants and waiters", "principal", principal)
 	}

@@ -7,6 +7,7 @@ import (
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 func (w *world) backUpAll() map[string][]byte {
@@ -52,8 +53,8 @@ func TestRestoresKeepSettings(t *testing.T) {
 					if home == nil {
 						w.fatalf("a is not served: %v", w.status())
 					}
-					if _, tombstones := home.table.Remaining("a"); len(home.table.Freezes("a")) != 2 || tombstones != len(jobs)+1 {
-						w.fatalf("%s has %d tombstones and the freezes %v", home.name, tombstones, home.table.Freezes("a"))
+					if _, tombstones := home.table.Remaining("a"); len(view.Freezes(home.table, "a")) != 2 || tombstones != len(jobs)+1 {
+						w.fatalf("%s has %d tombstones and the freezes %v", home.name, tombstones, view.Freezes(home.table, "a"))
 					}
 				}
 			})
@@ -154,7 +155,7 @@ func TestUnneededPagesAreDeleted(t *testing.T) {
 
 	w.restore("west", backups["west"])
 	w.run(holderTTL + time.Second)
-	if freezes := w.sites["west"].table.Freezes("a"); len(freezes) != 1 {
+	if freezes := view.Freezes(w.sites["west"].table, "a"); len(freezes) != 1 {
 		w.fatalf("got the freezes %v after the tombstones were deleted", freezes)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -40,7 +41,7 @@ func TestLostMemberLeavesItsLatestPolicy(t *testing.T) {
 			t.Errorf("namespace %s has the roles %v, want only %s", namespace, roles, successors.Name)
 		}
 	}
-	if freezes := w.sites[hub].table.Freezes("a"); len(freezes) != 1 {
+	if freezes := view.Freezes(w.sites[hub].table, "a"); len(freezes) != 1 {
 		t.Errorf("got %v, want the freeze of the last move", freezes)
 	}
 }

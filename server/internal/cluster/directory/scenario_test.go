@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // movedWorld returns running clusters, in which namespace a has moved to east, and their backups from
@@ -227,7 +228,7 @@ func TestLostMemberIsForgotten(t *testing.T) {
 	w.wantHome("a", "")
 	w.run(time.Second)
 	w.wantHome("a", hub)
-	if clusters, freezes := w.status().GetClusters(), w.sites[hub].table.Freezes("a"); len(clusters) != 2 || len(freezes) != 1 {
+	if clusters, freezes := w.status().GetClusters(), view.Freezes(w.sites[hub].table, "a"); len(clusters) != 2 || len(freezes) != 1 {
 		t.Errorf("got %v and %v, want two clusters and one freeze", clusters, freezes)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -94,7 +95,7 @@ func simulate(t *testing.T, seed uint64) *simulation {
 			if got := s.sites[name].node.Locate(namespace).GetCluster(); name != home.name && got != home.name {
 				s.fatalf("%s redirects %s to %q, want %s", name, namespace, got, home.name)
 			}
-			must(0, s.sites[name].table.CheckInvariants())
+			must(0, invariant.Check(s.sites[name].table))
 		}
 	}
 	return s

@@ -22,6 +22,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 )
@@ -137,11 +138,11 @@ func (w *world) checkSettings(namespace string) {
 	if home == nil {
 		return
 	}
-	if len(home.table.Freezes(namespace)) == 0 || len(home.table.AdmissionState().Policy.Extract(namespace).Roles) == 0 {
+	if len(view.Freezes(home.table, namespace)) == 0 || len(home.table.AdmissionState().Policy.Extract(namespace).Roles) == 0 {
 		w.fatalf("lost settings: %s serves %s without its freeze or role", home.name, namespace)
 	}
 	for _, name := range jobs {
-		if !home.table.InUse(namespace, name) {
+		if !view.InUse(home.table, namespace, name) {
 			w.fatalf("lost settings: %s serves %s without the minimum hold on %s", home.name, namespace, name)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 const (
@@ -30,7 +30,7 @@ type Token struct {
 
 // Quota is the usage of the tenant that is closest to one limit in the policy.
 type Quota struct {
-	locktable.QuotaPeak
+	view.QuotaPeak
 	// Forecast is zero unless the usage is rising steadily.
 	Forecast Forecast
 }

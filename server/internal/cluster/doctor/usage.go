@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -139,8 +140,8 @@ func (s *sampler) logBytes() (n float64) {
 
 // readQuotas returns the limits that are closest to exhaustion, without forecasts.
 func (c *Config) readQuotas() (quotas []Quota) {
-	var peaks []locktable.QuotaPeak
-	c.Node.View(func(t *locktable.Table) { peaks = t.QuotaPeaks() })
+	var peaks []view.QuotaPeak
+	c.Node.View(func(t *locktable.Table) { peaks = view.QuotaPeaks(t) })
 	for _, peak := range peaks {
 		quotas = append(quotas, Quota{QuotaPeak: peak})
 	}

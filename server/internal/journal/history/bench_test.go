@@ -66,7 +66,7 @@ func BenchmarkAppend(b *testing.B) {
 	n.flush()
 	b.ReportMetric((cpuTime(b)-start)/float64(b.N*eventsPerEntry), "cpu-ns/event")
 	b.ReportMetric(float64(n.files.bytes)/float64(b.N*eventsPerEntry), "disk-B/event")
-	if gaps := n.view().gaps; len(gaps) > 0 {
+	if gaps := n.logView().gaps; len(gaps) > 0 {
 		b.Fatalf("records were lost: %v", gaps)
 	}
 }
@@ -74,7 +74,7 @@ func BenchmarkAppend(b *testing.B) {
 // BenchmarkSearch queries a history that has reached the default size limit.
 func BenchmarkSearch(b *testing.B) {
 	n, appendEntry := newLoad(b)
-	for len(n.view().gaps) == 0 {
+	for len(n.logView().gaps) == 0 {
 		for range 10_000 {
 			appendEntry()
 		}

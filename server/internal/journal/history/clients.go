@@ -46,7 +46,7 @@ func (l *Log) FindClient(ctx context.Context, s Sighting, index uint64) Client {
 }
 
 func (l *Log) searchClient(ctx context.Context, s Sighting, index uint64) (Client, error) {
-	v := l.view()
+	v := l.logView()
 	i := slices.IndexFunc(v.blocks, func(b *block) bool { return b.To.Cluster >= s.At })
 	if i < 0 {
 		return Client{}, nil

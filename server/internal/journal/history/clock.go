@@ -37,7 +37,7 @@ type datePoint struct {
 }
 
 // misdatedRuns finds the runs from the headers of the blocks.
-func (v view) misdatedRuns() (runs []misdated) {
+func (v logView) misdatedRuns() (runs []misdated) {
 	var points []datePoint
 	for _, b := range v.blocks {
 		if b.MinWall <= b.MaxWall {

@@ -34,15 +34,15 @@ type gap struct {
 	from, to mark
 }
 
-// view is the history at one moment.
-type view struct {
+// logView is the history at one moment.
+type logView struct {
 	blocks []*block // in log order; never empty
 	gaps   []gap    // in log order
 }
 
-// view finds the gaps by comparing adjacent blocks, so that no loss depends on a marker having been
+// logView finds the gaps by comparing adjacent blocks, so that no loss depends on a marker having been
 // written.
-func (l *Log) view() view {
+func (l *Log) logView() logView {
 	var unwritten []*block
 	l.mu.Lock()
 	stored := l.blocks
@@ -53,7 +53,7 @@ func (l *Log) view() view {
 	l.mu.Unlock()
 
 	all := slices.Concat(stored, unwritten)
-	v := view{blocks: all[:0]}
+	v := logView{blocks: all[:0]}
 	var last mark
 	unexplained := Retention
 	for _, b := range all {
@@ -68,11 +68,11 @@ func (l *Log) view() view {
 	return v
 }
 
-func (v view) newest() mark { return v.blocks[len(v.blocks)-1].To }
+func (v logView) newest() mark { return v.blocks[len(v.blocks)-1].To }
 
 // gapsAffecting returns the gaps that can hide an interval that overlaps a period. One record is enough
 // to find an interval, so these are the gaps in the period or, failing that, a pair that encloses it.
-func (v view) gapsAffecting(since, until int64) []Gap {
+func (v logView) gapsAffecting(since, until int64) []Gap {
 	var before, within, after []Gap
 	for _, g := range v.gaps {
 		start, end := min(g.from.Wall, g.to.Wall), max(g.from.Wall, g.to.Wall)
@@ -93,7 +93,7 @@ func (v view) gapsAffecting(since, until int64) []Gap {
 
 // latestWallAt returns an upper bound on the wall time of a log entry. Only blocks have times, so it
 // is the end of the block or gap that contains the entry.
-func (v view) latestWallAt(index uint64) int64 {
+func (v logView) latestWallAt(index uint64) int64 {
 	for _, b := range v.blocks {
 		if b.From.Pos >= endOfEntry(index) {
 			return b.From.Wall

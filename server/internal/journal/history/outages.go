@@ -34,7 +34,7 @@ func (m mark) stalledSince(earlier mark) int64 {
 
 // Outages finds the outages from the headers, since the first entry after one begins a block (HF-20.8).
 func (l *Log) Outages() Outages {
-	v := l.view()
+	v := l.logView()
 	out := Outages{Newest: toTime(v.newest().Wall), NewestAt: v.newest().Cluster}
 	var last mark
 	var slowBy int64

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // Query selects the intervals of a lock that overlap a period (HF-20.2).
@@ -40,7 +41,7 @@ type Live struct {
 
 // Live copies what the query needs from the lock table.
 func (q *Query) Live(t *locktable.Table) Live {
-	records, truncated := t.HoldRecords(q.Namespace, q.Name, q.Subtree)
+	records, truncated := view.HoldRecords(t, q.Namespace, q.Name, q.Subtree)
 	return Live{t.Index(), records, truncated, t.AdmissionState().ArrivedAt(q.Namespace)}
 }
 
@@ -117,7 +118,7 @@ func DecodeCursor(data []byte) (c Cursor, ok bool) {
 func (l *Log) Search(ctx context.Context, q *Query, live Live) (Page, error) {
 	for {
 		s := &search{
-			view: l.view(), log: l, query: q, live: live, filterKeys: q.filterKeys(), reader: reader{codec: l.codec},
+			logView: l.logView(), log: l, query: q, live: live, filterKeys: q.filterKeys(), reader: reader{codec: l.codec},
 			since: toWall(q.Since, math.MinInt64), until: toWall(q.Until, math.MaxInt64), ends: map[key]*record{},
 		}
 		if err := s.run(ctx); err != nil {

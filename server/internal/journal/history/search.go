@@ -33,7 +33,7 @@ const (
 )
 
 type search struct {
-	view
+	logView
 	log          *Log
 	query        *Query
 	live         Live

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -184,7 +185,7 @@ var names = []string{"a", "a/b", "a/b/c", "a/d", "e"}
 func (n *node) state() map[string]lockcmd.HoldRecord {
 	state := map[string]lockcmd.HoldRecord{}
 	for _, name := range names {
-		lock := n.table.Lock(namespace, name)
+		lock := view.Lock(n.table, namespace, name)
 		for _, h := range lock.Holders {
 			t := lockcmd.HoldRecord{Session: h.Session, Owner: h.Owner, Metadata: h.Metadata, Grant: h.Grant.ID, Token: h.Grant.Token, Claims: h.Grant.Claims}
 			state[identify(&t)] = t
@@ -203,7 +204,7 @@ func identify(t *lockcmd.HoldRecord) string {
 
 func (n *node) randomCommand(rng *rand.Rand, callers []lockcmd.Caller) lockcmd.Command {
 	mode, i := lockcmd.Mode(1+rng.IntN(5)), rng.IntN(len(names))
-	if holders := n.table.Lock(namespace, names[i]).Holders; len(holders) > 0 && rng.IntN(2) == 0 {
+	if holders := view.Lock(n.table, namespace, names[i]).Holders; len(holders) > 0 && rng.IntN(2) == 0 {
 		h := holders[rng.IntN(len(holders))]
 		if rng.IntN(2) == 0 {
 			return &lockcmd.Release{Caller: lockcmd.Caller{Session: h.Session}, Grant: h.Grant.ID}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -111,7 +112,7 @@ func (c client) acquire(wait time.Duration, names ...string) {
 }
 
 func (n *node) grantOf(name string) lockcmd.GrantID {
-	return n.table.Lock("default", name).Holders[0].Grant.ID
+	return view.Lock(n.table, "default", name).Holders[0].Grant.ID
 }
 
 func (c client) release(name string) {

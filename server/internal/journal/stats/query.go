@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -43,7 +44,7 @@ type query struct {
 
 	// Copied from the lock table.
 	holding              []Holder
-	waits                []locktable.CurrentWait
+	waits                []view.CurrentWait
 	allHolding, allWaits bool
 }
 
@@ -80,26 +81,26 @@ func (r *Recorder) Report(now time.Time, request Query, view func(func(*locktabl
 func (r *Report) addPresentState(t *locktable.Table) {
 	for _, list := range [][]Scope{r.Children, r.MostContended} {
 		for i := range list {
-			list[i].Holders, list[i].Waiters = t.Occupancy(list[i].Namespace, list[i].Name)
+			list[i].Holders, list[i].Waiters = view.Occupancy(t, list[i].Namespace, list[i].Name)
 		}
 	}
 	for i := range r.WorstBlockers { // a grant may outlast the requests that gave up waiting for it
-		if age, held := t.GrantAge(r.WorstBlockers[i].Grant); held {
+		if age, held := view.GrantAge(t, r.WorstBlockers[i].Grant); held {
 			r.WorstBlockers[i].Holding, r.WorstBlockers[i].Held = true, age
 		}
 	}
 }
 
 func (q *query) readTable(t *locktable.Table, prefix string, total *Scope) {
-	holders, waiters := t.Occupancy(q.Namespace, prefix)
+	holders, waiters := view.Occupancy(t, q.Namespace, prefix)
 	total.Holders, total.Waiters = total.Holders+holders, total.Waiters+waiters
-	allHolding := t.OldestGrants(q.Namespace, prefix, q.Limit, func(namespace string, g lockcmd.GrantHolder) {
+	allHolding := view.OldestGrants(t, q.Namespace, prefix, q.Limit, func(namespace string, g lockcmd.GrantHolder) {
 		first := slices.IndexFunc(g.Claims, func(c lockcmd.Claim) bool { return lockname.InSubtree(c.Name, prefix) })
 		h := newHolder(namespace, g.Claims[first].Name, g)
 		h.Holding = true
 		q.holding = append(q.holding, h)
 	})
-	waits, allWaits := t.CurrentWaits(q.Namespace, prefix, maxWaiterClaims/len(q.prefixes))
+	waits, allWaits := view.CurrentWaits(t, q.Namespace, prefix, maxWaiterClaims/len(q.prefixes))
 	q.waits, q.allHolding, q.allWaits = append(q.waits, waits...), q.allHolding && allHolding, q.allWaits && allWaits
 }
 

@@ -32,7 +32,7 @@ var DefaultTuning = Tuning{
 }
 
 // MaxDeclarations is the default and the maximum of Tuning.Declarations. The principals of a namespace share
-// twice this number (locktable/queue_limit.go).
+// twice this number (state/request.go).
 const MaxDeclarations = 256
 
 // The freezes that one team can make. Before semantics version 3, they were the limits for all senders together.

@@ -199,3 +199,14 @@ func IsRefusal(command Command, result *Result) bool {
 
 // EarlierDeadline returns the earlier of two deadlines, where 0 means none.
 func EarlierDeadline(a, b Millis) Millis { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// FreezeView describes a frozen prefix.
+type FreezeView struct {
+	Prefix    string
+	Reason    string
+	Principal string
+	Since     Millis
+}
+
+// MaxCycleSteps is the length to which cycles are truncated in results and reports.
+const MaxCycleSteps = 100

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 )
 
@@ -160,7 +161,7 @@ func describeCommand(table *locktable.Table, c lockcmd.Command) string {
 // namespaceOf returns "" if the command has no namespace, or names only a session that the table lacks.
 func namespaceOf(table *locktable.Table, c lockcmd.Command) string {
 	subject := c.Subject()
-	if _, namespace, known := table.SessionOwner(subject.Session); known {
+	if _, namespace, known := view.SessionOwner(table, subject.Session); known {
 		return namespace
 	}
 	if open, ok := c.(*lockcmd.OpenSession); ok {

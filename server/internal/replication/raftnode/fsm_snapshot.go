@@ -18,7 +18,7 @@ import (
 // fsmSnapshot writes a point-in-time view of the table.
 type fsmSnapshot struct {
 	header  snapshot.Header
-	table   *locktable.Snapshot
+	table   locktable.Snapshot
 	lock    *sync.RWMutex
 	pause   *maxDuration
 	stopped <-chan struct{}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -97,7 +98,7 @@ func outlastsRecovery(command lockcmd.Command) bool {
 type trustBound struct {
 	table *locktable.Table
 	// opened stands for all sessions that the commands open, whose IDs are unknown. It has their longest TTL.
-	opened  locktable.SessionView
+	opened  view.SessionView
 	longest lockcmd.Millis
 }
 
@@ -120,7 +121,7 @@ func (b *trustBound) add(c lockcmd.Command) {
 }
 
 func (b *trustBound) addRequest(id lockcmd.SessionID, wait lockcmd.Millis) {
-	session, ok := b.table.Session(id)
+	session, ok := view.Session(b.table, id)
 	if !ok {
 		session = b.opened
 	}

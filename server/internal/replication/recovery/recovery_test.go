@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -56,7 +57,7 @@ func TestRecoverTwiceInPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := src.Table.CheckInvariants(); err != nil || state.Incarnation != first.Incarnation || src.Table.Status().Grants != 0 {
+	if err := invariant.Check(src.Table); err != nil || state.Incarnation != first.Incarnation || src.Table.Status().Grants != 0 {
 		t.Fatalf("read back %+v with status %+v: %v", state, src.Table.Status(), err)
 	}
 	second := mustRun(t, src, Options{Dir: dir, Replace: true})

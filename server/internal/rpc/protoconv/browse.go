@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -86,7 +87,7 @@ func CheckTarget(session uint64, grant int64, namespace string) *v1.Error {
 }
 
 // LockSummary converts a summary that was read at cluster time now.
-func LockSummary(l *locktable.LockSummary, now lockcmd.Millis) *v1.LockSummary {
+func LockSummary(l *view.LockSummary, now lockcmd.Millis) *v1.LockSummary {
 	out := &v1.LockSummary{
 		Name: l.Name, HasChildren: l.HasChildren, Restricted: l.Restricted, Mode: modes[l.Mode],
 		HoldersTotal: uint32(l.Holders), WaitersTotal: uint32(l.Waiters), TombstonesTotal: uint32(l.Tombstones),
@@ -99,7 +100,7 @@ func LockSummary(l *locktable.LockSummary, now lockcmd.Millis) *v1.LockSummary {
 }
 
 // Waits converts waits that were read at cluster time now.
-func Waits(waits []locktable.WaitView, now lockcmd.Millis) (out []*v1.Wait) {
+func Waits(waits []view.WaitView, now lockcmd.Millis) (out []*v1.Wait) {
 	for i := range waits {
 		wait := &v1.Wait{Waiter: Waiter(&waits[i].Waiter, now), BlockersTotal: uint32(waits[i].BlockersTotal)}
 		wait.ParentGrantIds, wait.GroupSize = toGrantIDs(waits[i].Waiter.Parents), uint32(waits[i].GroupSize)
@@ -112,7 +113,7 @@ func Waits(waits []locktable.WaitView, now lockcmd.Millis) (out []*v1.Wait) {
 }
 
 // HeldGrants converts grants that were read at cluster time now.
-func HeldGrants(grants []locktable.HolderView, now lockcmd.Millis) (out []*v1.HeldGrant) {
+func HeldGrants(grants []view.HolderView, now lockcmd.Millis) (out []*v1.HeldGrant) {
 	for i := range grants {
 		out = append(out, &v1.HeldGrant{Holder: toHolder(&grants[i], now), LockDelay: toDuration(grants[i].LockDelay)})
 	}
@@ -120,7 +121,7 @@ func HeldGrants(grants []locktable.HolderView, now lockcmd.Millis) (out []*v1.He
 }
 
 // SetSessionDetails fills in resp from details that were read at cluster time now.
-func SetSessionDetails(resp *v1.GetSessionResponse, d *locktable.SessionDetails, now lockcmd.Millis) {
+func SetSessionDetails(resp *v1.GetSessionResponse, d *view.SessionDetails, now lockcmd.Millis) {
 	resp.Session, resp.Grants, resp.Waits = Session(&d.Session, now), HeldGrants(d.Grants, now), Waits(d.Waits, now)
 	if d.Ended != lockcmd.NotEnded {
 		resp.Ended, resp.Detail, resp.Session.ExpiresIn = endReasons[d.Ended], d.Detail, toDuration(0)
@@ -128,7 +129,7 @@ func SetSessionDetails(resp *v1.GetSessionResponse, d *locktable.SessionDetails,
 }
 
 // PredictedOutcome converts an outcome that was predicted at cluster time now.
-func PredictedOutcome(p *locktable.PredictedOutcome, now lockcmd.Millis) *v1.PredictedOutcome {
+func PredictedOutcome(p *view.PredictedOutcome, now lockcmd.Millis) *v1.PredictedOutcome {
 	return &v1.PredictedOutcome{Waiter: Waiter(&p.Waiter, now), Outcome: outcomes[p.Outcome], Delay: toDuration(p.Delay)}
 }
 

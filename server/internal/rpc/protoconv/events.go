@@ -6,12 +6,13 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // SessionState returns the STATE message of a session's event stream, or nil if the session is not
 // open.
 func SessionState(t *locktable.Table, id lockcmd.SessionID) *v1.EventsResponse {
-	session, found := t.Session(id)
+	session, found := view.Session(t, id)
 	if !found {
 		return nil
 	}

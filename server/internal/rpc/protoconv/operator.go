@@ -7,7 +7,6 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -63,7 +62,7 @@ func thawCommand(req *v1.ThawRequest, sender Sender) (lockcmd.Command, *v1.Error
 }
 
 // Freeze converts a freeze that was read at cluster time now. It returns nil for nil.
-func Freeze(f *locktable.FreezeView, now lockcmd.Millis) *v1.Freeze {
+func Freeze(f *lockcmd.FreezeView, now lockcmd.Millis) *v1.Freeze {
 	if f == nil {
 		return nil
 	}

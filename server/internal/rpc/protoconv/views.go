@@ -4,6 +4,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 )
 
 // TableStamp returns the log position and cluster time of the table's current state.
@@ -12,7 +13,7 @@ func TableStamp(t *locktable.Table) *v1.Stamp {
 }
 
 // Lock converts a lock that was read at cluster time now.
-func Lock(l *locktable.LockView, now lockcmd.Millis) *v1.Lock {
+func Lock(l *view.LockView, now lockcmd.Millis) *v1.Lock {
 	out := &v1.Lock{
 		Name:         l.Name,
 		HoldersTotal: uint32(l.HoldersTotal),
@@ -40,7 +41,7 @@ func Lock(l *locktable.LockView, now lockcmd.Millis) *v1.Lock {
 	return out
 }
 
-func toHolder(h *locktable.HolderView, now lockcmd.Millis) *v1.Holder {
+func toHolder(h *view.HolderView, now lockcmd.Millis) *v1.Holder {
 	grant := toGrant(&h.Grant)
 	SetExpiresIn(grant, now)
 	if h.Ending { // The grant is about to be removed, regardless of its deadlines.
@@ -62,7 +63,7 @@ func toHolder(h *locktable.HolderView, now lockcmd.Millis) *v1.Holder {
 }
 
 // Waiter converts a waiting request that was read at cluster time now.
-func Waiter(w *locktable.WaiterView, now lockcmd.Millis) *v1.Waiter {
+func Waiter(w *view.WaiterView, now lockcmd.Millis) *v1.Waiter {
 	return &v1.Waiter{
 		SessionId: uint64(w.Session),
 		Principal: w.Principal,
@@ -84,7 +85,7 @@ func Waiter(w *locktable.WaiterView, now lockcmd.Millis) *v1.Waiter {
 }
 
 // WaitStep converts one blocker in the response of ExplainWait.
-func WaitStep(step *locktable.WaitStep, now lockcmd.Millis) *v1.WaitStep {
+func WaitStep(step *view.WaitStep, now lockcmd.Millis) *v1.WaitStep {
 	out := &v1.WaitStep{
 		Distance:        uint32(step.Distance),
 		Blocker:         toBlockers(step.Blocker)[0],
@@ -119,7 +120,7 @@ func WaitStep(step *locktable.WaitStep, now lockcmd.Millis) *v1.WaitStep {
 }
 
 // Session converts a session that was read at cluster time now.
-func Session(s *locktable.SessionView, now lockcmd.Millis) *v1.SessionInfo {
+func Session(s *view.SessionView, now lockcmd.Millis) *v1.SessionInfo {
 	return &v1.SessionInfo{
 		SessionId: uint64(s.ID),
 		Principal: s.Principal,
@@ -135,7 +136,7 @@ func Session(s *locktable.SessionView, now lockcmd.Millis) *v1.SessionInfo {
 }
 
 // Deadlock converts a resolved deadlock that was read at cluster time now.
-func Deadlock(d *locktable.DeadlockView, now lockcmd.Millis) *v1.Deadlock {
+func Deadlock(d *view.DeadlockView, now lockcmd.Millis) *v1.Deadlock {
 	out := &v1.Deadlock{Cycle: toCycle(d.Cycle), Stamp: toStamp(d.At, d.Time), Age: toDuration(now - d.Time)}
 	for _, step := range d.Cycle {
 		if d.Victim != (lockcmd.Index{}) && step.Arrival == d.Victim {
@@ -146,7 +147,7 @@ func Deadlock(d *locktable.DeadlockView, now lockcmd.Millis) *v1.Deadlock {
 }
 
 // SuspectedDeadlock converts a suspected deadlock that was read at cluster time now.
-func SuspectedDeadlock(d locktable.SuspectedDeadlock, now lockcmd.Millis) *v1.SuspectedDeadlock {
+func SuspectedDeadlock(d view.SuspectedDeadlock, now lockcmd.Millis) *v1.SuspectedDeadlock {
 	out := &v1.SuspectedDeadlock{Age: toDuration(now - d.Since)}
 	for i := range d.Sessions {
 		s := &d.Sessions[i]

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 )
@@ -59,7 +60,7 @@ func (l *Limiter) Admit(commands []lockcmd.Command, load *overload.Call) Ticket 
 		defer call.unlock()
 		access := t.AdmissionState().Policy.For(principal, groups)
 		for i, command := range commands {
-			call.record(commands, i, call.admit(command, t.Classify(command, access)))
+			call.record(commands, i, call.admit(command, view.Classify(t, command, access)))
 		}
 	})
 	return call.Ticket
@@ -122,11 +123,11 @@ func (t *Ticket) record(commands []lockcmd.Command, i int, rejection *v1.Error) 
 	}
 }
 
-func (c *call) admit(command lockcmd.Command, class locktable.Classification) *v1.Error {
+func (c *call) admit(command lockcmd.Command, class view.Classification) *v1.Error {
 	switch {
-	case class.Class == locktable.ClassAdmin: // A bad quota must not prevent its own correction.
+	case class.Class == view.ClassAdmin: // A bad quota must not prevent its own correction.
 		return nil
-	case class.Class == locktable.ClassDenied:
+	case class.Class == view.ClassDenied:
 		if refusal := c.load.RefuseWork(); refusal != nil {
 			return refusal
 		}
@@ -146,9 +147,9 @@ func (c *call) admit(command lockcmd.Command, class locktable.Classification) *v
 	request, identified := c.requestOf(command)
 	_, cancel := command.(*lockcmd.Cancel)
 	// The table does not know yet about a request that is still in flight.
-	if identified && c.inFlight[request] > 0 && class.Class != locktable.ClassRenewal &&
-		!(cancel && class.Class == locktable.ClassCleanup) {
-		class.Class = locktable.ClassRetry
+	if identified && c.inFlight[request] > 0 && class.Class != view.ClassRenewal &&
+		!(cancel && class.Class == view.ClassCleanup) {
+		class.Class = view.ClassRetry
 	}
 	rejection := c.charge(command, class, request)
 	if rejection == nil && identified {
@@ -159,8 +160,8 @@ func (c *call) admit(command lockcmd.Command, class locktable.Classification) *v
 
 // charge takes a token for a command unless it is exempt. Redundant commands have their own buckets,
 // so a tenant that is acquiring at its limit can still, for example, release a lock that has expired.
-func (c *call) charge(command lockcmd.Command, class locktable.Classification, request target) *v1.Error {
-	if class.Class != locktable.ClassWork && c.exempt(command, class, request) {
+func (c *call) charge(command lockcmd.Command, class view.Classification, request target) *v1.Error {
+	if class.Class != view.ClassWork && c.exempt(command, class, request) {
 		return nil
 	}
 	refuse := c.load.RefuseWork
@@ -170,7 +171,7 @@ func (c *call) charge(command lockcmd.Command, class locktable.Classification, r
 	if refusal := refuse(); refusal != nil {
 		return refusal
 	}
-	if class.Class == locktable.ClassWork {
+	if class.Class == view.ClassWork {
 		return c.pass(c.writes, c.now)
 	}
 	if c.redundant == nil {
@@ -180,18 +181,18 @@ func (c *call) charge(command lockcmd.Command, class locktable.Classification, r
 }
 
 // exempt reports whether a command is within the allowance of its target, and uses that allowance.
-func (c *call) exempt(command lockcmd.Command, class locktable.Classification, request target) bool {
+func (c *call) exempt(command lockcmd.Command, class view.Classification, request target) bool {
 	switch key := targetOf(command); class.Class {
-	case locktable.ClassRenewal:
+	case view.ClassRenewal:
 		period := min(time.Duration(class.Period)*time.Millisecond, maxRenewalPeriod)
 		// If the set is full, the renewal is admitted: a lost lock is worse than a redundant command.
 		bucket, _ := c.renewals.get(key, limit{rate.Every(period / renewalsPerPeriod), renewalsPerPeriod}, c.now)
 		return bucket.AllowN(c.now, 1)
-	case locktable.ClassRetry:
+	case view.ClassRetry:
 		request.kind = command.Kind()
 		bucket, stored := c.retries.get(request, retryLimit, c.now)
 		return stored && bucket.AllowN(c.now, 1)
-	case locktable.ClassCleanup:
+	case view.ClassCleanup:
 		// Only commands with a request ID can be stale. A session must not obstruct its revocation.
 		misused := request.id != 0 && c.misuse.tokens(key.session, misuseLimit, c.now) < 1
 		if misused || c.inFlight[key] > class.Repeats+spareCleanups {

@@ -7,6 +7,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -67,7 +68,7 @@ func (l *Limiter) openStream(reason v1.ErrorReason, limits ...streamLimit) (rele
 // NamespaceOf returns the namespace of a session of the principal, or "" if this node knows none.
 func (l *Limiter) NamespaceOf(principal string, session lockcmd.SessionID) (namespace string) {
 	l.view(func(t *locktable.Table) {
-		if s, ok := t.Session(session); ok && s.Principal == principal {
+		if s, ok := view.Session(t, session); ok && s.Principal == principal {
 			namespace = s.Namespace
 		}
 	})
@@ -78,7 +79,7 @@ func (l *Limiter) NamespaceOf(principal string, session lockcmd.SessionID) (name
 // this node does not know its session.
 func (l *Limiter) NamespaceOfCommand(command lockcmd.Command) (namespace string) {
 	l.view(func(t *locktable.Table) {
-		namespace = t.Classify(command, t.AdmissionState().Policy.For(command.Sender())).Namespace
+		namespace = view.Classify(t, command, t.AdmissionState().Policy.For(command.Sender())).Namespace
 	})
 	return namespace
 }

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
@@ -132,7 +133,7 @@ func TestAbandonedGrantIsReleased(t *testing.T) {
 	}}
 	node.Leading.Store(true)
 	if ok := newTestRouter(node).tryAbandon(t.Context(), acquire, true); !ok || table.Status().Grants != 0 {
-		t.Errorf("tryAbandon() = %v, want true and no grants; state:\n%s", ok, table.Dump())
+		t.Errorf("tryAbandon() = %v, want true and no grants; state:\n%s", ok, view.Dump(table))
 	}
 }
 

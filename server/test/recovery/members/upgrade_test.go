@@ -19,9 +19,9 @@ const current = lockcmd.MaxSemanticsVersion
 // release would. Once that version is active, snapshots and state hashes differ from this build's.
 var nextRelease = []struct{ file, after, insert string }{
 	{"lockcmd/version.go", fmt.Sprint("const MaxSemanticsVersion = Version", current), " + 1"},
-	{"state_extension.go", "\n\tfirstUnknownTag", " = extNext + 1\nextNext extensionTag = iota"},
-	{"state_encode.go", "e.extension(extMemoryFull, g.memoryFull)", "\ne.extension(extNext, g.version == lockcmd.MaxSemanticsVersion)"},
-	{"state_decode.go", "g.memoryFull = d.extension(extMemoryFull)", "\nd.extension(extNext)"},
+	{"internal/encoding/extension.go", "\n\tFirstUnknownTag", " = ExtNext + 1\nExtNext ExtensionTag = iota"},
+	{"internal/state/encode.go", "e.Extension(encoding.ExtMemoryFull, g.MemoryFull)", "\ne.Extension(encoding.ExtNext, g.Version == lockcmd.MaxSemanticsVersion)"},
+	{"internal/state/decode.go", "g.MemoryFull = d.Extension(encoding.ExtMemoryFull)", "\nd.Extension(encoding.ExtNext)"},
 }
 
 // buildNextRelease compiles the server with the edits in nextRelease, and returns its path.

@@ -1,0 +1,83 @@
+package conflict
+
+import (
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
+	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+)
+
+// The outcome Suspended (HF-4.14).
+//
+// A client may skip its work after Held or lockcmd.WaitLimitReached, because another client is doing it. A request
+// that only the service holds back must therefore end differently. For example, during the drain of a move:
+//
+//	the name is free                                 Suspended
+//	another owner holds it                           Held
+//	it has the tombstone of a minimum hold           Held, because the job has run
+//	it has a tombstone that a recovery has imposed   Suspended, because there may never have been a holder
+
+// obstacles reports whether grants or tombstones would block the entry if its request were not suspended, and
+// whether another client is responsible for one of them. Waiters do not count. The entry need not be linked.
+func obstacles(qe *state.QueueEntry) (blocked, taken bool) {
+	l, active := qe.Lock, state.QueueEntry{Request: qe.Request, Lock: qe.Lock, Mode: qe.Wanted}
+	blocked = BlockingHolds(&active) > 0
+	taken = blocked
+	if s := l.Semaphore; qe.WantedTake > 0 && !s.Fits(qe.WantedTake) {
+		blocked, taken = true, taken || s.Taken-s.Imposed+int64(qe.WantedTake) > int64(s.Permits)
+	}
+	// All holders are evicted together, so the oldest grant shows whether the backlog has yet to remove some.
+	if st := l.NS.State; taken && l.FirstHold() != 0 && st.GrantOf(st.Holds.At(l.FirstHold())).Session().IsEvicted() {
+		taken = false
+	}
+	if n := blockingTombstones(&active); n > 0 && !l.CoverOf(qe.Request.Owner).Covers(qe.Wanted) {
+		blocked, taken = true, taken || n > l.Imposed.Conflicting(qe.Wanted)
+	}
+	return blocked, taken
+}
+
+// SuspensionCause explains why the service holds back a request that is about to fail. The cause is nil if the
+// service does not, or if the request is also taken: another client has one of its names. detail is the reason of a freeze.
+func SuspensionCause(r *state.Request) (_ *lockcmd.Cause, detail string, taken bool) {
+	st, imposed, until := r.NS.State, false, lockcmd.Millis(0)
+	if st.IsV0() {
+		return nil, "", false
+	}
+	for i := range r.Entries {
+		switch blocked, taken := obstacles(&r.Entries[i]); {
+		case taken:
+			return nil, "", true
+		case blocked:
+			imposed, until = true, max(until, blockedUntil(&r.Entries[i]))
+		}
+	}
+	switch {
+	case r.Suspension == state.ByFreeze:
+		if _, f := st.FirstFreeze(r.NS.Name, r.Named...); f != nil { // nil until a thaw's review reaches r
+			detail = f.Reason
+		}
+		return lockcmd.NewCause(lockcmd.SuspendedByFreeze, ""), detail, false
+	case r.Suspension == state.ByMove:
+		return lockcmd.NewCause(lockcmd.SuspendedByMove, ""), "", false
+	case r.Suspension == state.ByGracePeriod:
+		return lockcmd.NewCause(lockcmd.SuspendedByGracePeriod, "", max(until, st.Globals.GraceEnd), int64(st.Globals.GraceCause)), "", false
+	case imposed:
+		return lockcmd.NewCause(lockcmd.SuspendedByTombstone, "", until), "", false
+	}
+	return nil, "", false
+}
+
+// blockedUntil returns the latest deadline of an imposed tombstone that blocks the entry, or 0. It examines the
+// first MaxBlockers tombstones.
+func blockedUntil(qe *state.QueueEntry) (until lockcmd.Millis) {
+	l, seen := qe.Lock, 0
+	for ts := range l.EachTombstone() {
+		l.NS.State.Meter.Add(state.LookupSteps)
+		if b := TombstoneBlocker(ts, l); ts.Imposed && (!qe.Wanted.Compatible(b.Mode) || qe.WantedTake > 0 && b.Take > 0) {
+			until = max(until, ts.Deadline)
+		}
+		seen++
+		if seen == MaxBlockers {
+			break
+		}
+	}
+	return until
+}
