@@ -22,6 +22,11 @@ final class AdaptiveTimeout {
     return new Budget(current, Math.min(kind.timeout() << current, kind.maxTimeout()));
   }
 
+  /** Reports whether the server has been slow. */
+  boolean isRaised() {
+    return level.get() > 0;
+  }
+
   /** Doubles the timeout. Concurrent attempts that started at the same level count only once. */
   void onTimeout(Budget budget) {
     level.compareAndSet(budget.level, Math.min(budget.level + 1, MAX_DOUBLINGS));

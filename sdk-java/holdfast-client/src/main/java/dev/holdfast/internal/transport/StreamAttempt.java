@@ -69,7 +69,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     if (method.equals(Method.EVENTS)) {
       transport.events.set(this); // published after start, since other threads may now cancel the call
     }
-    transport.monitor(node()).track(this, this::abort, listener::isAwaited);
+    transport.monitor(node()).track(this, false, this::abort, this::isAwaited);
     if (closed) {
       transport.monitor(node()).untrack(this); // it ended before it was tracked
     }
@@ -78,6 +78,10 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
 
   Node node() {
     return picked.node();
+  }
+
+  boolean isAwaited() {
+    return listener.isAwaited();
   }
 
   /** Schedules a check that aborts the stream if it has been silent for too long. */
@@ -127,7 +131,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
     if (first && control) {
       transport.controlNode.set(picked.node());
     }
-    transport.monitor(node()).observe(method.cluster().apply(message).getTerm());
+    transport.monitor(node()).observe(method.cluster().apply(message));
     listener.onMessage(message, this::requestNext);
   }
 

@@ -45,7 +45,7 @@ public final class Transport implements RpcClient {
    */
   final AtomicReference<Node> controlNode = new AtomicReference<>();
   private final Throttle throttle;
-  private final Config config;
+  final Config config;
   private final Predicate<String> permitsLeader;
   private final Map<CallKind, Limiter> limiters = new IdentityHashMap<>(); // by identity: distinct kinds can be equal
   private final ReentrantLock lock = new ReentrantLock();

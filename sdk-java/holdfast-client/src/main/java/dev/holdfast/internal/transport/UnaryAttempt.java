@@ -67,7 +67,8 @@ final class UnaryAttempt<Q, A> implements Cancellable {
     currentHop = hop;
     if (monitored) {
       boolean causesPolls = method != Method.RENEW_SESSION;
-      transport.monitor(picked.node()).track(hop, hop::forceTimeout, () -> causesPolls && !cancelled);
+      transport.monitor(picked.node())
+          .track(hop, !kind.isLongRunning(), hop::forceTimeout, () -> causesPolls && !cancelled);
     }
     hop.run();
   }
@@ -296,7 +297,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
           transport.controlNode.set(node);
         }
         transport.lastResponder = node;
-        transport.monitor(node).observe(method.cluster().apply(message).getTerm());
+        transport.monitor(node).observe(method.cluster().apply(message));
       }
       return mismatch;
     }

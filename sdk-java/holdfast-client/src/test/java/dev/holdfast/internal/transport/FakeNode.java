@@ -75,8 +75,11 @@ public final class FakeNode implements AutoCloseable {
     add(sessions, Method.EVENTS);
     ServerServiceDefinition.Builder admin = ServerServiceDefinition.builder(prefix + "holdfast.v1.AdminService");
     add(admin, Method.REVOKE_GRANT);
+    ServerServiceDefinition.Builder cluster = ServerServiceDefinition.builder(prefix + "holdfast.v1.ClusterService");
+    add(cluster, Method.AWAIT_LEADER);
     return NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", at))
-        .addService(locks.build()).addService(sessions.build()).addService(admin.build()).build().start();
+        .addService(locks.build()).addService(sessions.build()).addService(admin.build())
+        .addService(cluster.build()).build().start();
   }
 
   /**

@@ -11,9 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.internal.api.ClientImpl;
 import dev.holdfast.internal.common.Cancellable;
-import dev.holdfast.internal.common.Clock;
 import dev.holdfast.internal.common.Config;
-import dev.holdfast.internal.common.Timers;
 import dev.holdfast.internal.gen.LockProto.AcquireRequest;
 import dev.holdfast.internal.gen.LockProto.AcquireResponse;
 import dev.holdfast.internal.gen.LockProto.GetLockRequest;
@@ -30,8 +28,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.ReentrantLock;
-import java.util.function.Supplier;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -45,48 +41,6 @@ class ProberTest {
   private FakeNode one;
   private FakeNode two;
   private Transport transport;
-
-  /** Thread-safe virtual time, for use from gRPC threads. */
-  private static final class SharedTime implements Timers, Clock {
-    private final Fakes.VirtualTime time = new Fakes.VirtualTime();
-    private final ReentrantLock lock = new ReentrantLock();
-
-    private <T> T locked(Supplier<T> task) {
-      lock.lock();
-      try {
-        return task.get();
-      } finally {
-        lock.unlock();
-      }
-    }
-
-    private void run(Runnable task) {
-      locked(() -> {
-        task.run();
-        return null;
-      });
-    }
-
-    @Override
-    public long now() {
-      return locked(time::now);
-    }
-
-    @Override
-    public void execute(Runnable task) {
-      schedule(0, task);
-    }
-
-    @Override
-    public Cancellable schedule(long nanos, Runnable task) {
-      Cancellable timer = locked(() -> time.schedule(nanos, task));
-      return () -> run(timer::cancel);
-    }
-
-    void advance(long nanos) {
-      run(() -> time.advance(nanos));
-    }
-  }
 
   @BeforeEach
   void start() throws IOException {
