@@ -34,6 +34,8 @@ export class Endpoint {
   reachable = false;
   /** The highest Raft term that the node is known to have reached. */
   term = 0n;
+  /** Whether the node was the leader of `term`. */
+  led = false;
   /** Earliest time of the next liveness probe. */
   nextProbeAt = Number.NEGATIVE_INFINITY;
   /** The long-running calls in flight. They are aborted if a probe times out. */
@@ -112,8 +114,16 @@ export class Endpoint {
     this.#pool.redial(channel);
   }
 
-  observeTerm(term: bigint): void {
-    if (term > this.term) this.term = term;
+  observeTerm(term: bigint, leads: boolean): void {
+    if (term < this.term) return;
+    this.term = term;
+    this.led = leads;
+  }
+
+  /** Forgets the term, because terms of different epochs are not comparable. */
+  resetTerm(): void {
+    this.term = 0n;
+    this.led = false;
   }
 
   healthy(now: number): boolean {

@@ -86,9 +86,11 @@ export class Transport {
     this.#prober = new Prober(this.#endpoints, platform.clock, this.throttle, (endpoint, call, signal) =>
       this.attempt(endpoint, PROBE, call, signal),
     );
-    this.#failover = new Failover(this.addresses, this.throttle, this.#redirect.bind(this));
-    // Terms of different epochs are not comparable.
-    credentials.incarnation.listeners.push(() => this.addresses.all().forEach((endpoint) => (endpoint.term = 0n)));
+    this.#failover = new Failover(this.addresses, this.throttle, this.#timeouts, {
+      followLeader,
+      redirect: this.#redirect.bind(this),
+    });
+    credentials.incarnation.listeners.push(() => this.addresses.all().forEach((endpoint) => endpoint.resetTerm()));
     credentials.incarnation.listeners.push((ref) => this.onEpoch?.(ref));
   }
 
@@ -249,24 +251,10 @@ export class Transport {
   #checkCluster(response: object, endpoint: Endpoint, sticky = false): void {
     const ref = clusterOf(response);
     if (ref === undefined || ref.clusterId === "") return;
-    const known = this.credentials.incarnation;
-    known.clusterId ||= ref.clusterId;
-    known.observe(ref);
-    if (ref.clusterId !== known.clusterId) {
-      throw new HoldfastError("FORKED", `${endpoint.baseUrl} is in cluster ${ref.clusterId}, not ${known.clusterId}`, {
-        hint: "check that all endpoints belong to the same cluster",
-      });
-    }
-    if (ref.epoch < known.epoch) {
-      throw new HoldfastError(
-        "FORKED",
-        `response is from epoch ${ref.epoch}, but the client has already seen epoch ${known.epoch}`,
-        { hint: "a node is still serving state from before the cluster was restored" },
-      );
-    }
+    this.incarnation.verify(ref, endpoint.baseUrl);
     this.lastError = undefined;
     this.#observeLeader(ref.leader, endpoint, !sticky);
-    endpoint.observeTerm(ref.term);
+    endpoint.observeTerm(ref.term, ref.leader === "");
   }
 
   /** Calls the preferred endpoint, following redirects and changed credentials. Other failures are not retried. */
@@ -288,7 +276,11 @@ export class Transport {
       const { endpoint, attempt } = this.#pick(policy.bypassBreaker, policy.sticky);
       let failure: unknown;
       const controller = new AbortController();
-      const untrack = this.#failover.track(endpoint, () => controller.abort(), () => !policy.background);
+      const untrack = this.#failover.track(endpoint, {
+        abort: () => controller.abort(),
+        awaited: () => !policy.background,
+        prompt: !policy.longRunning,
+      });
       try {
         return await this.#attempt(endpoint, policy, call, signal, controller);
       } catch (e) {
@@ -442,7 +434,8 @@ export class Transport {
       timedOut = true;
       controller.abort();
     };
-    const untrack = this.#failover.track(endpoint, expire, awaited);
+    const move = channel === "control" ? () => controller.abort() : undefined;
+    const untrack = this.#failover.track(endpoint, { abort: expire, awaited: awaited ?? (() => true), move });
     let timer = startTimer(expire, Math.min(this.streamIdleTimeoutMs, this.#timeouts.timeoutFor(STREAM)));
     let failure: unknown = new HoldfastError("CANCELLED"); // applies if the consumer stops reading
     try {
