@@ -14,6 +14,7 @@ import { createConnectTransport, Http2SessionManager } from "@connectrpc/connect
 import { bootClock, type Clock, suspendDetectingClock } from "./clock.js";
 import { defer, onExit } from "./exit.js";
 import { processMetadata } from "./metadata.js";
+import { unaryTransport } from "./node_unary.js";
 import type { AsyncContext, Channel, ConnectionPool, Platform } from "./platform.js";
 import { real, startTimer } from "./timers.js";
 
@@ -212,13 +213,7 @@ class NodeConnectionPool implements ConnectionPool {
     const agent = this.baseUrl.startsWith("https:")
       ? new NoDelayTlsAgent({ ...options, ...this.tls() })
       : new PlainAgent(options);
-    const transport = createConnectTransport({
-      baseUrl: this.baseUrl,
-      httpVersion: "1.1",
-      nodeOptions: { agent },
-      acceptCompression: [],
-      readMaxBytes: MAX_RESPONSE_BYTES,
-    });
+    const transport = unaryTransport(this.baseUrl, agent, MAX_RESPONSE_BYTES);
     const idle = (): boolean => Object.keys(agent.sockets).length === 0;
     return { transport, connected: () => Promise.resolve(), idle, close: () => agent.destroy() };
   }
