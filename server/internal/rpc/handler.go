@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 	"slices"
@@ -17,7 +16,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 )
 
 const (
@@ -123,17 +121,7 @@ func (s *Services) PeerHandler() http.Handler {
 		handler.Handle(peerv1connect.NewPromotionServiceHandler(s.Standby, options))
 	}
 	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r = r.WithContext(guard.WithRequest(r))
-		if lane := r.Header.Get(router.LaneHeader); lane != "" {
-			var body bytes.Buffer // An unread body would use up the flow-control window of all RPCs.
-			fillBuffer(&body, r.Body, maxPeerBodyBytes)
-			prependToBody(r, body.Bytes())
-			s.Budget.Throttle.Take(r.Context(), admission.Lane{Principal: lane}, body.Len()/admission.BytesPerToken)
-			if r.Context().Err() != nil {
-				return
-			}
-		}
-		handler.ServeHTTP(w, r)
+		handler.ServeHTTP(w, r.WithContext(guard.WithRequest(r)))
 	}), 2*maxPeerBodyBytes)
 }
 

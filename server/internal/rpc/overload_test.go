@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"bytes"
 	"context"
 	"net"
 	"net/http"
@@ -27,7 +26,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 )
 
@@ -195,24 +193,36 @@ func TestBurstsYieldToOtherGoroutines(t *testing.T) {
 	}
 }
 
-// HF-10.10: a follower forwards any number of large calls at once, and even decoding them takes long.
-func TestLargeForwardedCallsArePaced(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	const requests, tokens = 100, 64
-	handler := newTestServices(&uncommittingLeader{}).PeerHandler()
-	var responses atomic.Int64
-	var wg sync.WaitGroup
-	for range requests {
-		r := httptest.NewRequest(http.MethodPost, "/unknown", bytes.NewReader(make([]byte, tokens*admission.BytesPerToken)))
-		r.Header.Set(router.LaneHeader, "tenant/")
-		wg.Go(func() { handler.ServeHTTP(responseCounter{httptest.NewRecorder(), &responses}, r) })
-	}
-	rounds := 0
-	for ; responses.Load() < requests; rounds++ {
-		runtime.Gosched()
-	}
-	wg.Wait()
-	if rounds < requests {
-		t.Errorf("%d calls were served in %d scheduler rounds, want two rounds for each", requests, rounds)
+// HF-10.10: a node with a queue of new connections refuses sessions without asking the leader.
+func TestCrowdIsRefusedWhereItConnects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTestServices(&uncommittingLeader{})
+		var connectionDelay time.Duration
+		s.connectionDelay = func() time.Duration { return connectionDelay }
+		open := func() *v1.Error {
+			_, err := sessionService{s}.OpenSession(t.Context(), &v1.OpenSessionRequest{})
+			if connect.CodeOf(err) == connect.CodeResourceExhausted {
+				return apierror.New(apierror.RateLimited, "")
+			}
+			return nil
+		}
+		for _, want := range []v1.ErrorReason{0, apierror.RateLimited} {
+			if got := lastOfMany(open); got != want {
+				t.Errorf("with connections that wait for %v: got %v, want %v", connectionDelay, got, want)
+			}
+			connectionDelay = severeDelay
+		}
+		if err := s.admitRead(t.Context(), mayRead(lockcmd.DefaultNamespace, "a")); err != nil {
+			t.Errorf("a read was refused: %v", err)
+		}
+	})
+}
+
+// HF-10.10
+func TestSessionsAndLeasesAreRenewedFirst(t *testing.T) {
+	for _, path := range []string{holdfastv1connect.SessionServiceRenewSessionProcedure, holdfastv1connect.LockServiceRenewProcedure} {
+		if got := purposes[path]; got != admission.Renewal {
+			t.Errorf("%s has the purpose %d, want that of a renewal", path, got)
+		}
 	}
 }

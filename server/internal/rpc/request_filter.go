@@ -35,6 +35,15 @@ const (
 // encodingHeaders are the headers with which the supported protocols declare compression.
 var encodingHeaders = [...]string{"Content-Encoding", "Connect-Content-Encoding", "Grpc-Encoding"}
 
+// purposes lists the methods that the throttle does not queue as ordinary work.
+var purposes = map[string]admission.Purpose{
+	holdfastv1connect.SessionServiceRenewSessionProcedure: admission.Renewal,
+	holdfastv1connect.LockServiceRenewProcedure:           admission.Renewal,
+	holdfastv1connect.SessionServiceEventsProcedure:       admission.Events,
+	holdfastv1connect.SessionServiceOpenSessionProcedure:  admission.NewSession,
+	holdfastv1connect.LockServiceGetLockProcedure:         admission.Lookup,
+}
+
 // requestFilter is the HTTP middleware in front of the Connect handlers. It charges each request to
 // the memory budget, checks its credential and permission, and rejects malformed HTTP requests with an
 // explanation, where Connect would return a bare status code. It never executes an RPC itself.
@@ -119,13 +128,7 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 		writeError(f.errorWriter, w, r, denied)
 		return
 	}
-	lane := admission.Lane{Principal: guard.Caller(ctx).Principal,
-		Renewals: r.URL.Path == holdfastv1connect.SessionServiceRenewSessionProcedure || r.URL.Path == holdfastv1connect.LockServiceRenewProcedure}
-	isEvents := r.URL.Path == holdfastv1connect.SessionServiceEventsProcedure // shares a connection with renewals
-	admission.Expect(r, admission.Lane{Principal: lane.Principal, Renewals: lane.Renewals || isEvents})
-	if r.ProtoMajor > 1 { // One socket read can start hundreds of HTTP/2 requests.
-		f.budget.Throttle.Take(context.Background(), lane, 1)
-	}
+	f.budget.Throttle.Admit(r, guard.Caller(ctx).Principal, purposes[r.URL.Path])
 	// Replace Body only on a copy. net/http inspects the original Body for unread data, which it
 	// would otherwise parse as the next request.
 	r = r.WithContext(ctx)

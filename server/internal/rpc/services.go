@@ -120,12 +120,13 @@ type Config struct {
 // Services implements the client and peer APIs of one node. It is safe for concurrent use.
 type Services struct {
 	Config
-	router        *router.Router
-	limits        *ratelimit.Limiter
-	decodeLimiter *admission.Limiter // decoding of large requests
-	watchLimiter  *admission.Limiter // encoding of WatchLocks events
-	burstLimiter  *admission.Limiter // encoding of session events during a burst
-	streams       streamGroup
+	router          *router.Router
+	limits          *ratelimit.Limiter
+	connectionDelay func() time.Duration // of Budget.Throttle
+	decodeLimiter   *admission.Limiter   // decoding of large requests
+	watchLimiter    *admission.Limiter   // encoding of WatchLocks events
+	burstLimiter    *admission.Limiter   // encoding of session events during a burst
+	streams         streamGroup
 }
 
 // New returns the services of a node. The caller must also run WatchQuorum.
@@ -158,9 +159,10 @@ func New(config Config) *Services {
 
 			RecordActions: config.RecordActions,
 		}),
-		decodeLimiter: admission.NewLimiter(config.Budget, "large requests"),
-		watchLimiter:  admission.NewLimiter(config.Budget, "watch events"),
-		burstLimiter:  admission.NewLimiter(config.Budget, "session events"),
+		connectionDelay: config.Budget.Throttle.ConnectionDelay,
+		decodeLimiter:   admission.NewLimiter(config.Budget, "large requests"),
+		watchLimiter:    admission.NewLimiter(config.Budget, "watch events"),
+		burstLimiter:    admission.NewLimiter(config.Budget, "session events"),
 	}
 	config.Budget.Throttle.OnQueuedInput(s.router.Load().Count)
 	s.streams.ctx, s.streams.cancel = context.WithCancelCause(s.router.Stopping()) //nolint:fatcontext // runs once

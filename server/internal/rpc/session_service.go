@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
 )
@@ -29,6 +30,12 @@ import (
 type sessionService struct{ *Services }
 
 func (s sessionService) OpenSession(ctx context.Context, req *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
+	// This node refuses a crowd itself, which saves the leader that work (HF-10.10).
+	if delay := s.connectionDelay(); delay >= overload.SessionDelay {
+		if refusal := s.router.Load().Begin(guard.Caller(ctx).Principal, 1, delay).RefuseSession(); refusal != nil {
+			return nil, apierror.ToConnect(refusal)
+		}
+	}
 	if req.GetNonce() == "" {
 		// A nonce makes the request idempotent, so that the router can retry it (HF-7.4).
 		req = proto.CloneOf(req)

@@ -81,7 +81,6 @@ func (s *Services) runStream(
 			heartbeatDue, err = current.AcquireOrTick(ctx, stop, heartbeat.C)
 		}
 		if heartbeatDue {
-			s.Budget.Heartbeats.Step()
 			w.extendDeadline()
 			err = sender.sendHeartbeat()
 		} else if err == nil {

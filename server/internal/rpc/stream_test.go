@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -277,39 +276,4 @@ func TestPanicResetsStreamWriter(t *testing.T) {
 		initial: func(context.Context) error { return nil },
 		event:   func(*watch.Item) error { panic("injected") },
 	}, nil)
-}
-
-// HF-10.10: heartbeats that are due together are sent a few at a time.
-func TestHeartbeatsArePaced(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, func(t *testing.T) {
-		const streams = 2000
-		hub, node := watch.New(watch.Config{}), &rpctest.Node{}
-		node.SetLeader("n2")
-		s := newTestServices(node)
-		defer s.Stop()
-		var heartbeats atomic.Int64
-		due := make(chan struct{}, streams)
-		sender := fakeSender{
-			initial:   func(context.Context) error { return nil },
-			heartbeat: func() error { heartbeats.Add(1); due <- struct{}{}; return nil },
-		}
-		for i := range streams {
-			sub, err := hub.Session(lockcmd.SessionID(i+1), "")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer sub.Close()
-			ctx := context.WithValue(t.Context(), streamWriterKey{}, &streamWriter{ResponseWriter: &recordingWriter{}})
-			go func() { _ = s.runStream(ctx, guard.Requirement{}, sub, sender, nil) }() // until Stop
-		}
-		<-due
-		rounds := 0
-		for ; heartbeats.Load() < streams; rounds++ {
-			runtime.Gosched()
-		}
-		if rounds < streams/64 {
-			t.Errorf("%d heartbeats were sent in %d scheduler rounds, want about 32 in each", streams, rounds)
-		}
-	})
 }

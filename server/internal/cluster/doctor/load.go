@@ -30,8 +30,8 @@ func loadReport(status overload.Status) *peerv1.LoadReport {
 	return report
 }
 
-// load reports the members that tell clients to wait (HF-10.10). A follower refuses only reads. The leader decides
-// on the commands of all nodes, so the queue that causes its finding may be on another member.
+// load reports the members that tell clients to wait (HF-10.10). A follower refuses only reads and sessions. The leader
+// decides on the commands of all nodes, so the queue that causes its finding may be on another member.
 func (e *exam) load() bool {
 	members := e.examined()
 	for _, m := range members {

@@ -3,7 +3,6 @@ package proposer
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -57,18 +56,10 @@ func (p *Proposer) Applied(a *journal.Entry) {
 	p.wakeLoop()
 
 	failpoint.Reach("before-responses")
-	for i, part := range ready {
+	for _, part := range ready {
 		p.respond(part.call)
-		if i%wakeupsPerYield == wakeupsPerYield-1 {
-			runtime.Gosched()
-		}
 	}
 }
-
-// wakeupsPerYield is the number of callers that Applied wakes before it yields the CPU. Waking
-// thousands in one burst would put all other goroutines, including Raft's, behind them in the run
-// queue. See also admission.Throttle.
-const wakeupsPerYield = 64
 
 // respond wakes the caller of a fully applied call. It runs without p.mu, so that waking thousands
 // of callers does not block Submit.

@@ -1,6 +1,6 @@
 // Package admission limits the memory, CPU time and file descriptors that clients can consume on a
 // node (HF-10.6). Budget accounts for memory, Limiter bounds CPU-heavy work,
-// ConnectionLimit bounds open connections, and Throttle and Pacer keep bursts from starving
+// ConnectionLimit bounds open connections, and Throttle keeps bursts from starving
 // Raft. All are safe for concurrent use.
 package admission
 
@@ -53,8 +53,6 @@ const MaxStreams = 10_000
 type Budget struct {
 	// Throttle shares the CPU between clients and the node's own work.
 	Throttle Throttle
-	// Heartbeats paces the heartbeats of all streams.
-	Heartbeats Pacer
 
 	// closeIdle closes one idle connection and reports whether it found one. It is nil, or set by
 	// NewConnectionLimit before the first request.

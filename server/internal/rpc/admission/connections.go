@@ -42,15 +42,14 @@ type connectionCounters struct {
 type ConnectionStats struct {
 	Open              int64
 	Attempts          uint64 // total accepted from the kernel, including the failures below
-	Rejected          uint64 // total closed immediately because of the ConnectionLimit or the Throttle
+	Rejected          uint64 // total closed immediately because of the ConnectionLimit
 	HandshakeFailures uint64 // total that sent data but did not complete a TLS handshake
 }
 
 // ConnectionStats returns the current counters.
 func (b *Budget) ConnectionStats() ConnectionStats {
 	c := &b.connections
-	return ConnectionStats{c.open.Load(), c.attempts.Load() + b.Throttle.refused.Load(),
-		c.rejected.Load() + b.Throttle.refused.Load(), c.handshakeFailures.Load()}
+	return ConnectionStats{c.open.Load(), c.attempts.Load(), c.rejected.Load(), c.handshakeFailures.Load()}
 }
 
 // ConnectionLimit bounds the connections of one port by count and by memory.

@@ -165,7 +165,7 @@ func (b *Budget) Delay(r *http.Request, d time.Duration) {
 // of HTTP/2 requests, which need no credential to be rejected.
 func (b *Budget) PaceRejection(r *http.Request) {
 	if r.ProtoMajor > 1 {
-		b.hold(r, func(ctx context.Context) { b.Throttle.Take(ctx, Lane{rejections: true}, 1) })
+		b.hold(r, func(ctx context.Context) { b.Throttle.Take(ctx, Lane{kind: rejections}, 1) })
 	}
 }
 

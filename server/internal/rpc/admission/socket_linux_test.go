@@ -50,18 +50,7 @@ type wrappedConn struct{ net.Conn }
 
 func (c wrappedConn) NetConn() net.Conn { return c.Conn }
 
-// HF-10.10: a connection's age is the time since its last packet, also behind a wrapper.
-func TestIdleTime(t *testing.T) {
-	start := time.Now()
-	conn := connect(t, "data", false)
-	const jiffy = 10 * time.Millisecond
-	time.Sleep(3 * jiffy)
-	if idle := idleTime(conn); idle < 2*jiffy || idle > time.Since(start)+jiffy {
-		t.Errorf("idleTime() = %v after %v", idle, time.Since(start))
-	}
-}
-
-// HF-10.10: a request that has waited long for the CPU is dropped only if its client has disconnected.
+// HF-10.10: a new connection that has waited long for the CPU is dropped only if its client has disconnected.
 func TestStaleRequestOfHungUpClientIsDropped(t *testing.T) {
 	for hangUp, want := range map[bool]string{false: "data", true: ""} {
 		socket := connect(t, "data", hangUp)

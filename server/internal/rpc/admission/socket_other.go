@@ -2,14 +2,7 @@
 
 package admission
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
-// Both functions need Linux's TCP_INFO. Without it, the node accepts every connection in the backlog, and
-// net/http notices a closed one once it has read the request.
-
+// hasHungUp needs Linux's TCP_INFO. Without it, net/http notices a closed connection once it has read the request.
 func hasHungUp(net.Conn) bool { return false }
-
-func idleTime(net.Conn) time.Duration { return 0 }

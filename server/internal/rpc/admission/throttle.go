@@ -25,22 +25,15 @@ const (
 	// renewalsPerTurn is the number of waiters that a lane of renewals may admit in one turn. With one, handshakes and
 	// new work would keep two thirds of the CPU time while sessions expire.
 	renewalsPerTurn = 8
-	// A connection is accepted for every acceptCost reads that a round allows, or for every busyAcceptCost
-	// while reads are queued. That is about half of the CPU time. New connections are never stopped
-	// altogether, because a holder may need one to renew its session.
-	acceptCost     = 4
-	busyAcceptCost = 12
-	// maxBacklogAge is the age at which a connection is closed instead of accepted, once crowdSize connections
-	// in a row have been older than a fifth of it. Its client would soon give up and try another node, so
-	// that several nodes would each do a handshake for it in vain.
-	maxBacklogAge = 500 * time.Millisecond
-	crowdSize     = 64
-	// staleDelay is the delay from which a connection is checked before its input is used.
+	// connectionTokens is the cost of a new connection, apart from the tokens that its input takes.
+	connectionTokens = 16
+	// acceptsPerToken keeps a crowd's new goroutines from filling the run queue, but still empties the kernel's backlog quickly.
+	acceptsPerToken = 8
+	// staleDelay is the wait after which the client of a new connection may have given up.
 	staleDelay = 500 * time.Millisecond
 )
 
-// Listener wraps l so that accepts and socket reads pass through the throttle. Connections that are not
-// accepted yet wait in the kernel, at no cost to the node.
+// Listener wraps l so that accepts and socket reads pass through the throttle.
 //
 // Put TLS on top of the throttle: tls.NewListener(t.Listener(l), config). If l itself yields
 // a *tls.Conn, that connection is returned unthrottled, because net/http needs the concrete type
@@ -52,47 +45,26 @@ func (t *Throttle) Listener(l net.Listener) net.Listener {
 type throttledListener struct {
 	net.Listener
 	throttle *Throttle
-	credit   int // in reads
-	late     int // consecutive connections that have waited in the backlog
+	accepts  uint
 }
 
 func (l *throttledListener) Accept() (net.Conn, error) {
-	for l.credit <= 0 {
-		l.credit += l.throttle.awaitRound()
+	l.accepts++
+	if l.accepts%acceptsPerToken == 0 {
+		l.throttle.Take(context.Background(), Lane{kind: accepts}, 1)
 	}
-	if l.throttle.Delay() > 0 {
-		l.credit -= busyAcceptCost
-	} else {
-		l.credit -= acceptCost
+	conn, err := l.Listener.Accept()
+	if _, secure := conn.(*tls.Conn); secure || err != nil {
+		return conn, err
 	}
-	for {
-		conn, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if _, ok := conn.(*tls.Conn); ok {
-			return conn, nil
-		}
-		if !l.refuses(idleTime(conn)) {
-			return &throttledConn{Conn: conn, throttle: l.throttle}, nil
-		}
-		l.throttle.refused.Add(1)
-		_ = conn.Close()
-	}
-}
-
-func (l *throttledListener) refuses(age time.Duration) bool {
-	l.late++
-	if age < maxBacklogAge/5 {
-		l.late = 0
-	}
-	return l.late > crowdSize && age > maxBacklogAge
+	return &throttledConn{Conn: conn, throttle: l.throttle}, nil
 }
 
 type throttledConn struct {
 	net.Conn
 	throttle *Throttle
 	onRead   func(n int) error // may be nil; an error fails the read
+	started  bool              // Read has received input
 	closed   atomic.Bool
 	lane     atomic.Pointer[Lane] // see Expect; nil before the first request
 }
@@ -118,17 +90,22 @@ func (c *throttledConn) Read(p []byte) (int, error) {
 			return 0, err
 		}
 	}
-	lane := Lane{sockets: true}
+	lane, tokens := Lane{kind: handshakes}, max(n/BytesPerToken, 1)
 	if latest := c.lane.Load(); latest != nil {
 		lane = *latest
+	} else if !c.started {
+		c.started = true
+		lane.kind, tokens = connections, tokens+connectionTokens
 	}
-	tokens := max(n/BytesPerToken, 1)
 	waited := c.throttle.Take(context.Background(), lane, tokens)
 	if count := c.throttle.countInput.Load(); waited > 0 && count != nil {
 		(*count)(lane.Principal, tokens)
 	}
-	if waited >= staleDelay && hasHungUp(c.Conn) {
-		return 0, io.EOF
+	if lane.kind == connections && waited >= staleDelay {
+		if hasHungUp(c.Conn) {
+			return 0, io.EOF
+		}
+		_ = c.SetReadDeadline(time.Now().Add(handshakeTimeout)) // The wait may have used up net/http's deadline.
 	}
 	if c.closed.Load() {
 		return 0, net.ErrClosed
@@ -161,12 +138,14 @@ func closeWrite(c net.Conn) error {
 // It is a token bucket that is refilled once per scheduler round instead of by a clock. Tokens are not
 // returned, so a slow request does not delay others. The connection and stream limits bound its queues.
 //
-// Each Lane is a FIFO, and the lanes receive one token each in turn. For example, a principal that has queued
-// 10,000 requests delays another's request by one token. A lane of renewals keeps its turn for up to renewalsPerTurn
-// tokens while each of them admits a waiter, so that bulk input gains nothing there.
+// The lanes receive one token each in turn. For example, a principal that has queued 10,000 requests delays another's
+// request by one token. A lane of renewals keeps its turn for up to renewalsPerTurn tokens while each of them admits a
+// waiter, so that bulk input gains nothing there.
+//
+// Each lane is a FIFO, except that of new connections. If a crowd were served in order, each of its clients would have
+// timed out and dialed another node before its turn, and no response would reach anybody.
 type Throttle struct {
-	oldest  atomic.Pointer[waiter] // see Delay; may be nil
-	refused atomic.Uint64          // connections that were closed because they had waited too long
+	oldest, oldestConnection atomic.Pointer[waiter] // see Delay and ConnectionDelay; may be nil
 
 	countInput atomic.Pointer[func(principal string, tokens int)] // may be nil
 
@@ -177,7 +156,6 @@ type Throttle struct {
 	turns     []Lane             // the keys of waiters, in the order of their next token
 	inTurn    int                // tokens that turns[0] has received in its current turn
 	refilling bool               // whether refillLoop is running
-	nextRound chan struct{}      // closed by the next refill; nil unless awaitRound needs it
 }
 
 // Lane selects a queue of a Throttle.
@@ -186,9 +164,19 @@ type Lane struct {
 	// Renewals keeps renewals of sessions and leases from waiting behind their principal's other requests.
 	Renewals bool
 
-	// The senders of a connection's first input and of rejected requests are unknown.
-	sockets, rejections bool
+	kind laneKind
 }
+
+type laneKind uint8
+
+const (
+	ordinary    laneKind = iota
+	newcomers            // requests of clients that have no session yet
+	accepts              // the listener
+	connections          // the first input of each connection
+	handshakes           // further input before the first request
+	rejections           // requests whose sender is unknown
+)
 
 type waiter struct {
 	since    time.Time
@@ -197,14 +185,20 @@ type waiter struct {
 	admitted chan struct{}
 }
 
-// Delay returns the longest time for which a queued goroutine has been waiting, or 0 if there is none.
-// Rejected requests do not count.
-func (t *Throttle) Delay() time.Duration {
-	if w := t.oldest.Load(); w != nil {
-		return time.Since(w.since)
+// age returns 0 for a nil waiter.
+func (w *waiter) age() time.Duration {
+	if w == nil {
+		return 0
 	}
-	return 0
+	return time.Since(w.since)
 }
+
+// Delay returns the longest time for which a queued request has been waiting. Newcomers and rejections do not count,
+// so that they are no reason to slow down the clients that have a session.
+func (t *Throttle) Delay() time.Duration { return t.oldest.Load().age() }
+
+// ConnectionDelay returns the longest time for which a new connection has been waiting.
+func (t *Throttle) ConnectionDelay() time.Duration { return t.oldestConnection.Load().age() }
 
 // OnQueuedInput sets a function that is called for each socket read that had to wait. Input costs CPU time even if it
 // never becomes a request. The principal is empty before a connection's first request.
@@ -212,19 +206,41 @@ func (t *Throttle) OnQueuedInput(count func(principal string, tokens int)) {
 	t.countInput.Store(&count)
 }
 
-// Expect makes the further input of the request's connection wait in a lane. It has to be queued before it is
-// parsed, but is probably of the same principal and kind.
+// Purpose is what a request tells about its client.
+type Purpose uint8
+
+// The purposes of requests.
+const (
+	Work       Purpose = iota
+	Renewal            // of a session or a lease
+	Events             // a session's event stream, which shares a connection with its renewals
+	NewSession         // OpenSession
+	Lookup             // GetLock, with which a new client starts at each node (HF-11.13)
+)
+
+// Admit waits for the turn of an HTTP/2 request, of which one socket read can start hundreds. It also makes the further
+// input of the connection wait in the request's lane. Input has to be queued before it is parsed, but is probably of the
+// same principal and purpose.
 //
-// An HTTP/2 connection that has been expected to carry renewals stays in a lane of renewals. Otherwise one read or poll
-// on a session's connection would put its next renewal behind a crowd. Each request also waits in its own lane.
-func Expect(r *http.Request, lane Lane) {
+// A session's HTTP/2 connection stays in a lane of renewals. Otherwise one read or poll on it would put its next renewal
+// behind a crowd.
+func (t *Throttle) Admit(r *http.Request, principal string, purpose Purpose) {
+	lane := Lane{Principal: principal, Renewals: purpose == Renewal}
 	if e := exchangeFrom(r.Context()); e != nil {
 		if c := findThrottled(e.conn.socket); c != nil {
-			if previous := c.lane.Load(); previous != nil && previous.Renewals && r.ProtoMajor > 1 {
-				lane.Renewals = true
+			previous := c.lane.Load()
+			if purpose == NewSession || purpose == Lookup && previous == nil {
+				lane.kind = newcomers
 			}
-			c.lane.Store(&lane)
+			input := lane
+			if purpose == Events || previous != nil && previous.Renewals && r.ProtoMajor > 1 {
+				input = Lane{Principal: principal, Renewals: true}
+			}
+			c.lane.Store(&input)
 		}
+	}
+	if r.ProtoMajor > 1 {
+		t.Take(context.Background(), lane, 1)
 	}
 }
 
@@ -250,8 +266,11 @@ func (t *Throttle) Take(ctx context.Context, lane Lane, tokens int) time.Duratio
 		t.turns = append(t.turns, lane)
 	}
 	t.waiters[lane] = append(t.waiters[lane], w)
-	if !lane.rejections {
+	switch lane.kind {
+	case ordinary:
 		t.oldest.CompareAndSwap(nil, w)
+	case connections:
+		t.oldestConnection.CompareAndSwap(nil, w)
 	}
 	t.mu.Unlock()
 	select {
@@ -266,7 +285,10 @@ func (t *Throttle) issueLocked(limit int) (issued int) {
 	for issued < limit && len(t.turns) > 0 {
 		lane := t.turns[0]
 		queue := t.waiters[lane]
-		w := queue[0]
+		w, rest := queue[0], queue[1:]
+		if last := len(queue) - 1; lane.kind == connections {
+			w, rest = queue[last], queue[:last]
+		}
 		select {
 		case <-w.gone:
 			w.missing = 0
@@ -276,7 +298,7 @@ func (t *Throttle) issueLocked(limit int) (issued int) {
 		}
 		if w.missing == 0 {
 			close(w.admitted)
-			queue = queue[1:]
+			queue = rest
 		}
 		t.inTurn++
 		if lane.Renewals && w.missing == 0 && len(queue) > 0 && t.inTurn < renewalsPerTurn {
@@ -290,27 +312,17 @@ func (t *Throttle) issueLocked(limit int) (issued int) {
 			t.waiters[lane], t.turns = queue, append(t.turns, lane)
 		}
 	}
-	var oldest *waiter
+	var oldest, oldestConnection *waiter
 	for lane, queue := range t.waiters {
-		if !lane.rejections && (oldest == nil || queue[0].since.Before(oldest.since)) {
+		if lane.kind == connections {
+			oldestConnection = queue[0]
+		} else if lane.kind == ordinary && (oldest == nil || queue[0].since.Before(oldest.since)) {
 			oldest = queue[0]
 		}
 	}
 	t.oldest.Store(oldest)
+	t.oldestConnection.Store(oldestConnection)
 	return issued
-}
-
-// awaitRound blocks until the next refill, and returns the number of reads that it allows.
-func (t *Throttle) awaitRound() int {
-	t.mu.Lock()
-	t.startRefillLocked()
-	if t.nextRound == nil {
-		t.nextRound = make(chan struct{})
-	}
-	round, tokens := t.nextRound, readsPerRound-t.withheld
-	t.mu.Unlock()
-	<-round
-	return tokens
 }
 
 func (t *Throttle) startRefillLocked() {
@@ -334,10 +346,6 @@ func (t *Throttle) refillLoop() {
 		}
 		t.withheld = readsPerRound - tokens
 		n := t.issueLocked(tokens)
-		if t.nextRound != nil {
-			close(t.nextRound)
-			t.nextRound = nil
-		}
 		active = t.taken > 0
 		t.taken, t.refilling = n, active
 		t.mu.Unlock()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -136,7 +137,7 @@ func TestRenewalsGetMostTokens(t *testing.T) {
 		throttle := stalledThrottle()
 		var admitted [3]atomic.Int64
 		for range 100 {
-			for i, lane := range []Lane{{sockets: true}, {Principal: "crowd"}, {Principal: "crowd", Renewals: true}} {
+			for i, lane := range []Lane{{kind: handshakes}, {Principal: "crowd"}, {Principal: "crowd", Renewals: true}} {
 				go func() {
 					throttle.Take(t.Context(), lane, 1)
 					admitted[i].Add(1)
@@ -195,17 +196,18 @@ func TestBulkInputIsChargedBySize(t *testing.T) {
 
 // HF-10.10: a holder's next renewal does not wait behind the input of a crowd.
 func TestLaneOfInput(t *testing.T) {
-	renewal, other := Lane{Renewals: true}, Lane{}
+	const renewal, other = Renewal, Work
 	for _, tc := range []struct {
 		name       string
 		protoMajor int
-		requests   []Lane
+		requests   []Purpose
 		overtakes  bool
 	}{
-		{"after a renewal", 1, []Lane{other, renewal}, true},
-		{"after a read on a session's HTTP/2 connection", 2, []Lane{renewal, other, other}, true},
-		{"after a read on another HTTP/2 connection", 2, []Lane{other, other}, false},
-		{"after a read over HTTP/1.1, whose requests wait only as input", 1, []Lane{renewal, other}, false},
+		{"after a renewal", 1, []Purpose{other, renewal}, true},
+		{"after a read on a session's HTTP/2 connection", 2, []Purpose{renewal, other, other}, true},
+		{"after an event stream", 2, []Purpose{NewSession, Events}, true},
+		{"after a read on another HTTP/2 connection", 2, []Purpose{other, other}, false},
+		{"after a read over HTTP/1.1, whose requests wait only as input", 1, []Purpose{renewal, other}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -228,16 +230,16 @@ func TestLaneOfInput(t *testing.T) {
 }
 
 // readAfter queues the input of a connection that has carried the given requests. The result is set when it has been read.
-func readAfter(t *testing.T, throttle *Throttle, protoMajor int, requests ...Lane) *atomic.Bool {
+func readAfter(t *testing.T, throttle *Throttle, protoMajor int, requests ...Purpose) *atomic.Bool {
 	server, client := net.Pipe()
 	socket, done := &throttledConn{Conn: server, throttle: throttle}, new(atomic.Bool)
 	ctx := context.WithValue(t.Context(), exchangeKey{}, &exchange{conn: &conn{socket: socket}})
-	for _, lane := range requests {
-		Expect((&http.Request{ProtoMajor: protoMajor}).WithContext(ctx), lane)
+	for _, purpose := range requests { // Another throttle admits them, because this one may be stalled.
+		new(Throttle).Admit((&http.Request{ProtoMajor: protoMajor}).WithContext(ctx), "", purpose)
 	}
 	go func() {
-		_, _ = socket.Read(make([]byte, 1))
-		done.Store(true)
+		_, err := socket.Read(make([]byte, 1))
+		done.Store(err == nil)
 	}()
 	_, _ = client.Write([]byte{0})
 	synctest.Wait()
@@ -258,58 +260,100 @@ func TestRejectionsArePaced(t *testing.T) {
 	})
 }
 
+// HF-10.10: the wait of a client without a session is no reason to slow down the others.
+func TestNewcomersCauseNoDelay(t *testing.T) {
+	for _, tc := range []struct {
+		name                   string
+		requests               []Purpose
+		delay, connectionDelay time.Duration
+	}{
+		{"new connection", nil, 0, time.Second},
+		{"cluster identity check", []Purpose{Lookup}, 0, 0},
+		{"new session", []Purpose{Lookup, NewSession}, 0, 0},
+		{"further reads", []Purpose{Lookup, Lookup}, time.Second, 0},
+		{"work", []Purpose{Work}, time.Second, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			throttle := stalledThrottle()
+			readAfter(t, throttle, 2, tc.requests...)
+			time.Sleep(time.Second)
+			for _, when := range []string{"before", "after"} {
+				if got, connection := throttle.Delay(), throttle.ConnectionDelay(); got != tc.delay || connection != tc.connectionDelay {
+					t.Errorf("%s, %s a round: got delays of %v and %v, want %v and %v", tc.name, when, got, connection, tc.delay, tc.connectionDelay)
+				}
+				issue(throttle, 0)
+			}
+			throttle.refillLoop()
+		})
+	}
+}
+
+func issue(throttle *Throttle, tokens int) {
+	throttle.mu.Lock()
+	throttle.issueLocked(tokens)
+	throttle.mu.Unlock()
+	synctest.Wait()
+}
+
 // endlessListener always has another connection in its backlog.
 type endlessListener struct{ net.Listener }
 
 func (endlessListener) Accept() (net.Conn, error) { return struct{ net.Conn }{}, nil }
 
-// HF-10.10: a node accepts a few connections per scheduler round, fewer if it has a delay, but never none.
+// HF-10.10: a node accepts a bounded number of connections per scheduler round.
 func TestAcceptsArePaced(t *testing.T) {
-	const backlog = 1000
-	acceptedInRound := func(delay time.Duration) (n int64) {
-		synctest.Test(t, func(t *testing.T) {
-			throttle := stalledThrottle()
-			var wg sync.WaitGroup
-			wg.Go(func() { throttle.Take(t.Context(), Lane{}, 1) })
-			time.Sleep(delay)
-			var accepted atomic.Int64
-			wg.Go(func() {
-				for listener := throttle.Listener(endlessListener{}); accepted.Load() < backlog; accepted.Add(1) {
-					if _, err := listener.Accept(); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-			synctest.Wait()
-			// End the round without shortening the queue.
-			throttle.mu.Lock()
-			close(throttle.nextRound)
-			throttle.nextRound = nil
-			throttle.mu.Unlock()
-			synctest.Wait()
-			n = accepted.Load()
-			throttle.refillLoop()
-			wg.Wait()
-		})
-		return n
-	}
-	if idle, busy := acceptedInRound(0), acceptedInRound(time.Second); idle >= readsPerRound || busy >= idle || busy == 0 {
-		t.Errorf("accepted %d connections in a round without a delay and %d with one, want a few and fewer", idle, busy)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		throttle := stalledThrottle()
+		var accepted atomic.Int64
+		go func() {
+			for listener := throttle.Listener(endlessListener{}); accepted.Load() < 1000; accepted.Add(1) {
+				_, _ = listener.Accept() // never fails
+			}
+		}()
+		synctest.Wait()
+		issue(throttle, 1)
+		if got := accepted.Load(); got != 2*acceptsPerToken-1 {
+			t.Errorf("accepted %d connections with one token, want %d", got, 2*acceptsPerToken-1)
+		}
+		throttle.refillLoop()
+	})
 }
 
-// HF-10.10: only the connections of a crowd are refused, and not those that a stall has delayed.
-func TestOldConnectionsOfACrowdAreRefused(t *testing.T) {
-	var l throttledListener
-	for i := range crowdSize {
-		if l.refuses(time.Minute) {
-			t.Fatalf("connection %d was refused", i+1)
+// HF-10.10: new connections are served latest first, each in the time of many requests, and none is closed for its wait.
+func TestCrowdOfConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		throttle := stalledThrottle()
+		var crowd, requests []*atomic.Bool
+		for range 100 {
+			crowd, requests = append(crowd, readAfter(t, throttle, 1)), append(requests, readAfter(t, throttle, 1, Work))
 		}
-	}
-	if l.refuses(maxBacklogAge) || !l.refuses(maxBacklogAge+time.Millisecond) {
-		t.Errorf("in a crowd, exactly the connections older than %v must be refused", maxBacklogAge)
-	}
-	if l.refuses(0) || l.refuses(time.Minute) {
-		t.Error("a connection was refused after the backlog had drained")
-	}
+		time.Sleep(time.Minute)
+		issue(throttle, 2*(connectionTokens+1))
+		if first := slices.IndexFunc(crowd, (*atomic.Bool).Load); first != len(crowd)-1 || !requests[connectionTokens].Load() {
+			t.Errorf("the first connection that was served is number %d, want only the last, and %d requests", first, connectionTokens+1)
+		}
+		throttle.refillLoop()
+		synctest.Wait()
+		if i := slices.IndexFunc(crowd, func(done *atomic.Bool) bool { return !done.Load() }); i >= 0 {
+			t.Errorf("connection %d was not served", i)
+		}
+	})
+}
+
+// HF-10.10: a new connection's wait does not count against the time that its client has for the header.
+func TestWaitOfConnectionExtendsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		throttle := stalledThrottle()
+		time.AfterFunc(time.Minute, throttle.refillLoop)
+		server, client := net.Pipe()
+		defer client.Close()
+		go func() { _, _ = client.Write([]byte("ab")) }()
+		socket := &throttledConn{Conn: server, throttle: throttle}
+		_ = socket.SetReadDeadline(time.Now().Add(time.Second))
+		for range 2 {
+			if _, err := socket.Read(make([]byte, 1)); err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }

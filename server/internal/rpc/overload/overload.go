@@ -5,12 +5,13 @@
 //
 //  1. It asks clients to pause before their next acquire. This costs nothing, because the request to
 //     pause is part of a response.
-//  2. It refuses new sessions, which would add renewals that cannot be refused.
+//  2. It refuses new sessions, which would add renewals that cannot be refused. It also does so while the
+//     pauses are long, because the renewals and heartbeats of more clients would leave no time for work.
 //  3. It refuses acquires and reads.
 //
-// Pauses end one after another, at the rate at which the node has been completing work. For example, 4,000
+// Pauses end one after another, at the rate at which the node has been completing work. For example, 1,800
 // clients that never pause share a node that completes 600 acquires a second. About 60 of them are active
-// at a time, and the others pause for 6.6 s. Each one that returns lengthens the queue, so that another is
+// at a time, and the others pause for 2.9 s. Each one that returns lengthens the queue, so that another is
 // told to pause.
 //
 // A principal experiences the delay in proportion to its load. One that sends a tenth as much as the
@@ -35,7 +36,7 @@ import (
 // Queueing delays at which each measure starts.
 const (
 	PauseDelay   = 50 * time.Millisecond
-	sessionDelay = 150 * time.Millisecond
+	SessionDelay = 150 * time.Millisecond
 	workDelay    = 300 * time.Millisecond
 )
 
@@ -43,11 +44,15 @@ const (
 	// maxPause keeps a paused client from needing a renewal at the default TTL: with the SDKs' jitter of
 	// 25%, the pause ends within the shortest renewal interval of 9s.
 	maxPause = 7 * time.Second
+	// fullPause is the length of a principal's pauses from which it gets no further sessions.
+	fullPause = 4 * time.Second
 	// maxSessionRetry is longer, because a client without a session has nothing to lose.
-	maxSessionRetry = 20 * time.Second
+	maxSessionRetry = 40 * time.Second
 	minRetry        = 100 * time.Millisecond
 	// minRate, in calls per second, spaces the pauses of a principal that has completed almost nothing.
 	minRate = 200
+	// sessionTurns spaces the return of refused sessions. A new client costs as much as several acquires.
+	sessionTurns = 4
 
 	// callCost is the cost of receiving a call, in operations.
 	callCost = 16
@@ -111,6 +116,7 @@ type Call struct {
 	controller *Controller
 	principal  *principal
 	delay      time.Duration // as the principal experiences it
+	full       bool          // the principal's pauses have reached fullPause
 	refusal    *v1.Error
 }
 
@@ -137,7 +143,8 @@ func (c *Controller) Begin(name string, operations int, upstream time.Duration) 
 	c.maxLoad, c.peakDelay = max(c.maxLoad, p.load), max(c.peakDelay, delay)
 	// The mean keeps a single burst or a pause of the process from counting as overload.
 	standing := min(float64(delay), 2*c.meanDelay)
-	return &Call{controller: c, principal: p, delay: time.Duration(standing * p.load / c.maxLoad)}
+	full := p.work.Sub(now) >= fullPause
+	return &Call{controller: c, principal: p, full: full, delay: time.Duration(standing * p.load / c.maxLoad)}
 }
 
 // Count adds work that costs as much as n small calls, which is at least 1, to the load of a principal.
@@ -169,30 +176,34 @@ func (c *Controller) advance(now time.Time) {
 }
 
 // Refuses reports whether any Refuse method may return an error for this call.
-func (c *Call) Refuses() bool { return c.delay >= sessionDelay }
+func (c *Call) Refuses() bool { return c.delay >= SessionDelay || c.full }
 
 // RefuseSession returns RATE_LIMITED if the call may not open a session, and otherwise nil.
 func (c *Call) RefuseSession() *v1.Error {
-	return c.refuse(sessionDelay, &c.principal.sessions, maxSessionRetry, &c.controller.counts.RefusedSessions)
+	return c.refuse(c.Refuses(), &c.principal.sessions, sessionTurns, maxSessionRetry, &c.controller.counts.RefusedSessions)
 }
 
 // RefuseWork returns RATE_LIMITED if the call may contain only renewals and releases, and otherwise nil.
 func (c *Call) RefuseWork() *v1.Error {
-	return c.refuse(workDelay, &c.principal.work, maxPause, &c.controller.counts.RefusedAcquires)
+	return c.refuse(c.delay >= workDelay, &c.principal.work, 1, maxPause, &c.controller.counts.RefusedAcquires)
 }
 
 // RefuseRead returns RATE_LIMITED if the call may not read, and otherwise nil.
 func (c *Call) RefuseRead() *v1.Error {
-	return c.refuse(workDelay, &c.principal.work, maxPause, &c.controller.counts.RefusedReads)
+	return c.refuse(c.delay >= workDelay, &c.principal.work, 1, maxPause, &c.controller.counts.RefusedReads)
 }
 
-func (c *Call) refuse(threshold time.Duration, last *time.Time, limit time.Duration, count *uint64) *v1.Error {
-	if c.delay >= threshold && c.refusal == nil {
+func (c *Call) refuse(refused bool, last *time.Time, turns int, limit time.Duration, count *uint64) *v1.Error {
+	if refused && c.refusal == nil {
+		cause := fmt.Sprint("requests are queued for ", c.delay.Round(10*time.Millisecond))
+		if c.delay < SessionDelay {
+			cause = "the clients that have a session are already waiting"
+		}
 		c.refusal = &v1.Error{
 			Reason:     apierror.RateLimited,
-			Message:    fmt.Sprintf("server overloaded: requests are queued for %s", c.delay.Round(10*time.Millisecond)),
+			Message:    "server overloaded: " + cause,
 			Hint:       "this attempt had no effect; retry later",
-			RetryAfter: durationpb.New(max(c.schedule(last, limit, count), min(c.delay, limit), minRetry)),
+			RetryAfter: durationpb.New(max(c.schedule(last, turns, limit, count), min(c.delay, limit), minRetry)),
 		}
 	}
 	return c.refusal
@@ -210,17 +221,17 @@ func (c *Call) Pause() time.Duration {
 	if c.refusal != nil || c.delay < PauseDelay {
 		return c.refusal.GetRetryAfter().AsDuration()
 	}
-	return c.schedule(&c.principal.work, maxPause, &c.controller.counts.Paused)
+	return c.schedule(&c.principal.work, 1, maxPause, &c.controller.counts.Paused)
 }
 
-// schedule gives the client the next turn after last, and returns the time until then.
-func (c *Call) schedule(last *time.Time, limit time.Duration, count *uint64) time.Duration {
+// schedule gives the client the next turns after last, and returns the time until then.
+func (c *Call) schedule(last *time.Time, turns int, limit time.Duration, count *uint64) time.Duration {
 	now := time.Now()
 	c.controller.mu.Lock()
 	defer c.controller.mu.Unlock()
 	c.controller.limited = true
 	*count++
-	interval := time.Duration(float64(time.Second) / max(c.principal.rate, minRate))
+	interval := time.Duration(float64(turns) * float64(time.Second) / max(c.principal.rate, minRate))
 	wait := min(max(last.Sub(now), 0)+interval, limit)
 	*last = now.Add(wait)
 	return wait

@@ -235,6 +235,26 @@ func TestPausesFollowThroughput(t *testing.T) {
 	}
 }
 
+// HF-10.10: while a principal's clients have long pauses, it gets no more sessions. Its work and other principals are admitted.
+func TestLongPausesRefuseOnlySessions(t *testing.T) {
+	run(t, func(t *testing.T, f *fixture) {
+		f.sustain(2*PauseDelay, f.send)
+		pauseUpTo := func(length time.Duration) {
+			for pause := time.Duration(0); pause < length; {
+				pause = f.call().Pause()
+			}
+		}
+		pauseUpTo(fullPause / 2)
+		if got := f.measures(busy); !slices.Equal(got, allMeasures[:1]) {
+			t.Errorf("measures with short pauses = %v, want only a pause", got)
+		}
+		pauseUpTo(maxPause)
+		if got, others := f.measures(busy), f.measures(quiet); !slices.Equal(got, allMeasures[:2]) || others != nil {
+			t.Errorf("measures with long pauses = %v, and %v for another principal; want %v and none", got, others, allMeasures[:2])
+		}
+	})
+}
+
 // HF-10.10: the operations of a refused batch share one turn and one retry time.
 func TestCallIsRefusedOnce(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
@@ -250,7 +270,8 @@ func TestCallIsRefusedOnce(t *testing.T) {
 	})
 }
 
-// HF-10.10: service is normal as soon as the delay ends, and an old overload does not lengthen later waits.
+// HF-10.10: work is admitted as soon as the delay ends, and sessions once the paused clients are returning,
+// and an old overload does not lengthen later waits.
 func TestMeasuresEndWithDelay(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
 		f.sustain(severe, func() {
@@ -260,6 +281,10 @@ func TestMeasuresEndWithDelay(t *testing.T) {
 		})
 		during := f.Status()
 		f.current = 0
+		if got := f.measures(busy); !slices.Equal(got, []string{"session"}) {
+			t.Errorf("measures = %v, want only that for sessions", got)
+		}
+		time.Sleep(maxPause - fullPause + tick)
 		if got := f.measures(busy); got != nil {
 			t.Errorf("measures = %v, want none", got)
 		}

@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
@@ -38,10 +35,6 @@ const (
 	// forwardTimeout exceeds the leader's own timeout so that its more precise error can arrive.
 	forwardTimeout = RequestTimeout + RequestTimeout/4
 )
-
-// LaneHeader marks the Forward RPC of a large call. Its value is not empty, and differs between principals.
-// Any number of these RPCs may be in flight, so the leader has to pace them before it decodes them.
-const LaneHeader = "Holdfast-Lane"
 
 // forwardBatcher combines small calls into Forward RPCs without waiting for a batch to fill. For
 // example, if 100 calls arrive within one round trip, the first two are sent individually and the
@@ -130,8 +123,6 @@ func (b *forwardBatcher) removeIfUnsent(pending *pendingCall) bool {
 
 // sendLoop sends batches until the queue is empty.
 func (b *forwardBatcher) sendLoop() {
-	// An election wakes all pending calls together. Yield so that they join the first batch.
-	runtime.Gosched()
 	for batch := b.nextBatch(); len(batch) > 0; batch = b.nextBatch() {
 		if mayLinger(batch) {
 			go b.send(batch)
@@ -212,11 +203,6 @@ func (r *Router) callForward(batch []*pendingCall) ([]*peerv1.Reply, *v1.Error) 
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
-	if len(batch) == 1 && isLarge(batch[0].call) {
-		var call connect.CallInfo
-		ctx, call = connect.NewClientContext(ctx)
-		call.RequestHeader().Set(LaneHeader, url.QueryEscape(batch[0].call.GetIdentity().GetPrincipal())+"/")
-	}
 	failpoint.Reach("before-forward")
 	resp, err := r.Peers.Client(addr).Forward(r.cancelOnLeaderChange(ctx, addr), req)
 	if err == nil && len(resp.GetReplies()) != len(batch) {

@@ -8,7 +8,6 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 )
 
@@ -73,12 +72,9 @@ func (r *Router) ServeForward(ctx context.Context, calls []*peerv1.Call) []*peer
 	}
 	replies := make([]*peerv1.Reply, len(calls))
 	var wg sync.WaitGroup
-	var pacer admission.Pacer
 	for i, call := range calls {
-		pacer.Step()
 		wg.Go(func() {
 			ctx := r.Tracer.Resume(ctx, call.GetTraces())
-			r.paceBatch(ctx, call)
 			err := r.recoverPanic("forwarded call", func() { replies[i] = r.validateAndExecuteLocal(ctx, call) })
 			if err != nil {
 				replies[i] = protoconv.ErrorReply(err)

@@ -7,16 +7,11 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 )
-
-// operationsPerToken is the number of operations in a batch that cost about as much as a small request.
-const operationsPerToken = 16
 
 // Load returns the node's overload controller.
 func (r *Router) Load() *overload.Controller { return r.load }
@@ -48,39 +43,6 @@ func WithUpstreamDelay(ctx context.Context, delay *durationpb.Duration) context.
 		return ctx
 	}
 	return context.WithValue(ctx, upstreamDelayKey{}, delay.AsDuration())
-}
-
-// laneOf returns the throttle's queue for the commands of one call. A read has none.
-func laneOf(commands []lockcmd.Command) (lane admission.Lane) {
-	if len(commands) > 0 {
-		lane.Principal, _ = commands[0].Sender()
-		lane.Renewals = !slices.ContainsFunc(commands, func(c lockcmd.Command) bool { return !isRenewal(c) })
-	}
-	return lane
-}
-
-func isRenewal(command lockcmd.Command) bool {
-	_, ofSession := command.(*lockcmd.RenewSession)
-	_, ofLease := command.(*lockcmd.Renew)
-	return ofSession || ofLease
-}
-
-func callTokens(commands []lockcmd.Command) int { return 1 + len(commands)/operationsPerToken }
-
-// paceBatch delays a large batch in proportion to its size, so that few are processed in one scheduler round.
-// Even refusing a batch costs CPU time for each of its operations.
-func (r *Router) paceBatch(ctx context.Context, call *peerv1.Call) {
-	if n := len(call.GetExecute().GetOperations()); n > maxBatchedOperations {
-		r.Budget.Throttle.Take(ctx, admission.Lane{Principal: call.GetIdentity().GetPrincipal()}, n/operationsPerToken)
-	}
-}
-
-// paceResponse delays the response to a slow call. Thousands of calls may have accumulated in that time, and
-// one commit, forwarded batch or timeout wakes them all.
-func (r *Router) paceResponse(ctx context.Context, lane admission.Lane, tokens int, start time.Time) {
-	if time.Since(start) >= overload.PauseDelay {
-		r.Budget.Throttle.Take(ctx, lane, tokens)
-	}
 }
 
 // admit applies overload control and the rate limits to the commands of one call.

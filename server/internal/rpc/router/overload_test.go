@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -349,80 +348,4 @@ func TestAbandonmentOutlastsOverloadRefusal(t *testing.T) {
 			t.Errorf("%d refusals, outcome %v, and %d grants left; want 1, granted and 0", refused, outcome, l.grants())
 		}
 	})
-}
-
-// HF-10.10: slow commands and reads that end together respond a few at a time.
-func TestResponsesToSlowCallsArePaced(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, func(t *testing.T) {
-		const calls = 2000
-		l, commit := newLoadedLeader(), make(chan struct{})
-		l.node.OnSubmit = func(_ context.Context, b proposer.Batch) (proposer.Response, error) {
-			<-commit
-			return proposer.Response{Results: l.apply(b.Commands...)}, nil
-		}
-		var responses atomic.Int64
-		for i := range calls {
-			go func() {
-				defer responses.Add(1)
-				if i%2 == 0 {
-					_ = l.WaitLinearizable(t.Context()) // Failures are paced too.
-					return
-				}
-				renewal := &peerv1.Call_RenewSession{RenewSession: &v1.RenewSessionRequest{SessionId: l.session}}
-				if _, err := l.RouteToLeader(t.Context(), &peerv1.Call{Call: renewal}); err != nil {
-					t.Error(err)
-				}
-			}()
-		}
-		time.Sleep(overload.PauseDelay)
-		synctest.Wait()
-		close(commit)
-		rounds := 0
-		for ; responses.Load() < calls; rounds++ {
-			runtime.Gosched()
-		}
-		if rounds < calls/48 {
-			t.Errorf("%d calls returned in %d scheduler rounds, want about 32 in each", calls, rounds)
-		}
-	})
-}
-
-// HF-10.10: the calls of a follower's batch do not all enter the run queue at once.
-func TestForwardedCallsStartOverSeveralRounds(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	var started atomic.Int64
-	router := newTestRouter(&rpctest.Node{OnSubmit: func(context.Context, proposer.Batch) (proposer.Response, error) {
-		started.Add(1)
-		return proposer.Response{Results: []lockcmd.Result{{Outcome: lockcmd.Done}}}, nil
-	}})
-	const calls = 8 * maxCallsPerForward
-	synctest.Test(t, func(t *testing.T) {
-		go router.ServeForward(t.Context(), slices.Repeat([]*peerv1.Call{renewSessionCall(1)}, calls))
-		rounds := 0
-		for ; started.Load() < calls; rounds++ {
-			runtime.Gosched()
-		}
-		if rounds < calls/64 {
-			t.Errorf("%d calls started in %d scheduler rounds, want about 32 in each", calls, rounds)
-		}
-	})
-}
-
-// HF-10.10
-func TestOnlyRenewalsUseTheLaneOfRenewals(t *testing.T) {
-	for _, c := range []struct {
-		commands []lockcmd.Command
-		want     bool
-	}{
-		{nil, false},
-		{[]lockcmd.Command{&lockcmd.RenewSession{}}, true},
-		{[]lockcmd.Command{&lockcmd.Renew{}}, true},
-		{[]lockcmd.Command{&lockcmd.Renew{}, &lockcmd.Renew{}}, true},
-		{[]lockcmd.Command{&lockcmd.Renew{}, &lockcmd.Acquire{}}, false},
-	} {
-		if got := laneOf(c.commands).Renewals; got != c.want {
-			t.Errorf("%#v: got %v, want %v", c.commands, got, c.want)
-		}
-	}
 }

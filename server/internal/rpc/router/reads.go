@@ -8,15 +8,12 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 
 // WaitLinearizable blocks until the local lock table includes every command that was committed
 // before the call, so that a subsequent local read is linearizable (HF-9.1).
 func (r *Router) WaitLinearizable(ctx context.Context) *v1.Error {
-	defer r.paceResponse(ctx, admission.Lane{Principal: guard.Caller(ctx).Principal}, 1, time.Now())
 	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
 	defer cancel()
 	start := time.Now()

@@ -66,7 +66,6 @@ func (r *retrier) next(ctx context.Context, err *v1.Error) bool {
 	if delay > r.remaining() || !r.wait(ctx, delay, err) {
 		return false
 	}
-	r.router.Budget.Throttle.Take(ctx, laneOf(r.commands), callTokens(r.commands)) // An election wakes all requests at once.
 	r.leaderChanged = r.router.Node.LeaderChanged()
 	return true
 }

@@ -79,8 +79,6 @@ func (r *Router) RouteToLeader(ctx context.Context, call *peerv1.Call) (*peerv1.
 	if err := r.reserveResponse(ctx, call); err != nil {
 		return nil, err
 	}
-	r.paceBatch(ctx, call)
-	defer r.paceResponse(ctx, laneOf(commands), callTokens(commands), time.Now())
 	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > RequestTimeout {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, RequestTimeout)

@@ -37,7 +37,7 @@ type credential struct {
 }
 
 // handshakes bounds the connections that wait for a node. The tests call all methods at once, and a slow node would
-// close some of their connections as those of a crowd (HF-10.10).
+// refuse their sessions as those of a crowd (HF-10.10).
 var handshakes = make(chan struct{}, 2)
 
 func (c *cluster) newCredential(name, bearer string, cert *pki.Certificate) *credential {
