@@ -95,7 +95,7 @@ func (s *Suite) runTrials(ctx context.Context, series string, cluster system.Sys
 func (s *Suite) failLeader(ctx context.Context, cluster system.System, workers []workerProcess, f fault) ([]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	leader, err := cluster.Leader(ctx)
+	leader, err := awaitLeader(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (s *Suite) failLeader(ctx context.Context, cluster system.System, workers [
 			return nil, err
 		}
 	}
-	if leader, err = cluster.Leader(ctx); err != nil {
+	if leader, err = awaitLeader(ctx, cluster); err != nil {
 		return nil, err
 	}
 	start := time.Now()
@@ -150,4 +150,14 @@ func (s *Suite) failLeader(ctx context.Context, cluster system.System, workers [
 		return nil, err
 	}
 	return outages, cluster.Restart(ctx, leader)
+}
+
+// awaitLeader allows for another election after the previous trial's restart.
+func awaitLeader(ctx context.Context, cluster system.System) (int, error) {
+	for {
+		leader, err := cluster.Leader(ctx)
+		if err == nil || load.Sleep(ctx, 100*time.Millisecond) != nil {
+			return leader, err
+		}
+	}
 }
