@@ -101,10 +101,11 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 	ns := s.NS
 	named := lockcmd.SortClaims(c.Claims)
 	if lockcmd.HasPermits(named) {
-		var no *admit.Rejection
-		if named, no = admit.ResolvePermits(t.state, ns, named); no != nil {
+		resolved, no := admit.ResolvePermits(t.state, ns, named)
+		if no != nil {
 			return no
 		}
+		named = resolved
 	}
 	claims := t.state.ExpandClaims(named)
 	locks := ns.FindAll(claims)

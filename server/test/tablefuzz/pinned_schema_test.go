@@ -93,7 +93,11 @@ func enumSizes(t *testing.T) map[string]int {
 		noError(t, err)
 		for _, declaration := range file.Decls {
 			if block, ok := declaration.(*ast.GenDecl); ok && block.Tok == token.CONST {
-				if name, ok := block.Specs[0].(*ast.ValueSpec).Type.(*ast.Ident); ok {
+				typ := block.Specs[0].(*ast.ValueSpec).Type
+				if qualified, ok := typ.(*ast.SelectorExpr); ok {
+					typ = qualified.Sel
+				}
+				if name, ok := typ.(*ast.Ident); ok {
 					sizes[strings.ToLower(name.Name)] += len(block.Specs)
 				}
 			}
