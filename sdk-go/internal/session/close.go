@@ -134,15 +134,15 @@ func (s *Session) notifyCloseLocked() {
 func (s *Session) Close(ctx context.Context) error {
 	s.lock()
 	s.settleLocked()
-	ended := s.ended != nil
-	if !ended {
+	live := s.ended == nil
+	if live {
 		s.endLocked(errClosed(), LostClosed, "the client was closed")
 	}
 	s.unlock()
-	if ended {
-		return nil
+	if live {
+		return s.closeAtServer(ctx, false)
 	}
-	return s.closeAtServer(ctx, false)
+	return nil
 }
 
 func (s *Session) closeAtServer(ctx context.Context, abandon bool) error {
