@@ -15,7 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 )
 
-// stallingServer stops sending on its first stream, like a paused or partitioned node.
+// stallingServer sends a cursor and then nothing, like a paused or partitioned node. It does so repeatedly, because a
+// slow client may time out before it has read the cursor.
 type stallingServer struct {
 	holdfastv1connect.UnimplementedLockServiceHandler
 	streams atomic.Int32
@@ -24,7 +25,7 @@ type stallingServer struct {
 func (h *stallingServer) WatchLocks(ctx context.Context, r *holdfastv1.WatchLocksRequest,
 	s *connect.ServerStream[holdfastv1.WatchLocksResponse],
 ) error {
-	if h.streams.Add(1) == 1 {
+	if r.GetCursor() == "" && h.streams.Add(1) <= 20 {
 		err := s.Send(&holdfastv1.WatchLocksResponse{Kind: holdfastv1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, Cursor: "c1"})
 		<-ctx.Done()
 		return err
