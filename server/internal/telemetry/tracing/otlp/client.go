@@ -49,7 +49,7 @@ func (e *Exporter) client() otlptrace.Client {
 	return otlptracehttp.NewClient(
 		otlptracehttp.WithEndpointURL(e.config.URL.String()), otlptracehttp.WithRetry(retry),
 		otlptracehttp.WithHTTPClient(&http.Client{
-			Transport: temporaryErrors{transport}, Timeout: timeout,
+			Transport: temporaryErrors{withQuery{transport, e.config.URL.RawQuery}}, Timeout: timeout,
 			// A redirect would take the headers to another host, or to plain HTTP.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		}))
@@ -66,6 +66,19 @@ func (e *Exporter) grpcClient() otlptrace.Client {
 		options = append(options, otlptracegrpc.WithDialOption(grpc.WithNoProxy()))
 	}
 	return otlptracegrpc.NewClient(append(options, otlptracegrpc.WithEndpointURL(u.String()))...)
+}
+
+// withQuery restores the query of the collector's URL, which the HTTP exporter drops. It may be an API key, and at
+// this level no error quotes it.
+type withQuery struct {
+	http.RoundTripper
+	query string
+}
+
+func (t withQuery) RoundTrip(req *http.Request) (*http.Response, error) {
+	req = req.Clone(req.Context())
+	req.URL.RawQuery = t.query
+	return t.RoundTripper.RoundTrip(req)
 }
 
 // temporaryErrors makes the HTTP exporter retry after a refused, reset or closed connection, as the OTLP

@@ -20,12 +20,13 @@ const (
 )
 
 // exportErrorHandler logs at most one error per minute. An error can quote up to 4 MiB of the collector's response,
-// which can in turn quote the request's headers.
-func exportErrorHandler(log *slog.Logger) otel.ErrorHandler {
+// which can in turn quote the request's headers and query.
+func exportErrorHandler(log *slog.Logger, query string) otel.ErrorHandler {
 	var replacements []string
-	for _, word := range strings.FieldsFunc(env("HEADERS"), func(r rune) bool { return r == ',' || r == '=' }) {
+	pairs := env("HEADERS") + "," + strings.ReplaceAll(query, "&", ",")
+	for _, word := range strings.FieldsFunc(pairs, func(r rune) bool { return r == ',' || r == '=' }) {
 		if decoded, err := url.PathUnescape(word); err == nil {
-			word = decoded
+			word += " " + decoded // a query is sent in its encoded form
 		}
 		for part := range strings.FieldsSeq(word) {
 			if len(part) >= minSecretLength {

@@ -58,7 +58,7 @@ func (e *Exporter) Open(nodeID string) (tracing.Provider, error) {
 	otel.SetLogger(variableLogger(log))
 	// The SDK would also report OTEL_TRACES_SAMPLER, which package config interprets, as a failed export.
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
-	defer otel.SetErrorHandler(exportErrorHandler(log))
+	defer otel.SetErrorHandler(exportErrorHandler(log, e.config.URL.RawQuery))
 
 	node, err := resource.New(ctx, resource.WithTelemetrySDK(), resource.WithHost(), resource.WithAttributes(
 		attribute.String("service.name", "holdfast"),

@@ -52,8 +52,9 @@ func setEnv(t *testing.T, pairs ...string) {
 // export sends one span, and returns the log.
 func export(t *testing.T, endpoint string, grpc bool) string {
 	t.Helper()
-	u, err := url.Parse(endpoint + "/v1/traces")
+	u, err := url.Parse(endpoint)
 	check(t, err)
+	u.Path += "/v1/traces"
 	var log bytes.Buffer
 	exporter, err := New(Config{URL: u, GRPC: grpc, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	check(t, err)
@@ -124,6 +125,17 @@ func (c *collector) wantRequests(t *testing.T, want int32, log string) {
 func forBothTransports(t *testing.T, test func(t *testing.T, grpc bool)) {
 	t.Run("http", func(t *testing.T) { test(t, false) })
 	t.Run("grpc", func(t *testing.T) { test(t, true) })
+}
+
+func TestExportSendsTheQueryWithoutLoggingIt(t *testing.T) {
+	setEnv(t)
+	c := startCollector(t, func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, r.URL.RawQuery+" has "+r.URL.Query().Get("key"), http.StatusForbidden)
+	})
+	log := export(t, c.URL+"?tenant=a&key="+url.QueryEscape(secret), false)
+	if want := "tenant=a&key=[redacted] has [redacted]"; !strings.Contains(log, want) || strings.Contains(log, "s3cr3t") {
+		t.Errorf("got the log %s, want %q and no secret", log, want)
+	}
 }
 
 func TestExportFollowsTheVariables(t *testing.T) {
