@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
@@ -19,6 +20,8 @@ import (
 	"gocloud.dev/blob/gcsblob"
 	"google.golang.org/api/googleapi"
 	"google.golang.org/api/option"
+
+	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 )
 
 // maxUploadRetries is for all parts of an upload together.
@@ -96,11 +99,36 @@ type googleTokens struct {
 
 func (g *googleTokens) Token(ctx context.Context) (*auth.Token, error) {
 	if g.found.Load() == nil {
-		found, err := credentials.DetectDefault(&credentials.DetectOptions{Scopes: []string{storage.ScopeReadWrite}, Logger: discard})
+		found, err := findGoogleCredentials()
 		if err != nil {
 			return nil, err
 		}
 		g.found.CompareAndSwap(nil, found)
 	}
 	return g.found.Load().Token(ctx)
+}
+
+const googleCredentialsVariable = "GOOGLE_APPLICATION_CREDENTIALS"
+
+// findGoogleCredentials reads the file in googleCredentialsVariable itself. The SDK fails on a byte order mark, and
+// its error quotes the variable, into which the private key is sometimes pasted in place of a path.
+func findGoogleCredentials() (*auth.Credentials, error) {
+	options := &credentials.DetectOptions{Scopes: []string{storage.ScopeReadWrite}, Logger: discard}
+	file := os.Getenv(googleCredentialsVariable)
+	if file == "" {
+		return credentials.DetectDefault(options)
+	}
+	data, err := textfile.Read(file)
+	if failure, ok := errors.AsType[*fs.PathError](err); ok {
+		err = failure.Err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s must name a readable file: %w", googleCredentialsVariable, err)
+	}
+	options.CredentialsJSON = data //nolint:staticcheck // deprecated for untrusted input; the SDK would read the same file
+	found, err := credentials.DetectDefault(options)
+	if err != nil {
+		return nil, fmt.Errorf("the file in %s is invalid: %w", googleCredentialsVariable, err)
+	}
+	return found, nil
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 )
@@ -47,6 +48,34 @@ func TestGCSFindsCredentialsOnFirstUse(t *testing.T) {
 	check(t, os.Unsetenv("GOOGLE_APPLICATION_CREDENTIALS"))
 	if got, err := read(t, s); err != nil || got != "Bearer token" {
 		t.Errorf("got %q, %v, want the token of the metadata server", got, err)
+	}
+}
+
+func TestGCSReadsCredentialsWithByteOrderMark(t *testing.T) {
+	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"access_token": "token", "token_type": "Bearer", "expires_in": 3600}`)
+	}))
+	defer tokens.Close()
+	isolate(t, "GOOGLE_APPLICATION_CREDENTIALS="+writeFile(t, fmt.Sprintf("\ufeff{\r\n"+
+		`"type": "external_account_authorized_user", "client_id": "c", "client_secret": "s", "refresh_token": "r", "token_url": %q}`, tokens.URL)))
+	got, err := read(t, openFake(t, "gs://abc", func(req *http.Request) (*http.Response, error) {
+		return reply(req, http.StatusOK, req.Header.Get("Authorization")), nil
+	}))
+	if err != nil || got != "Bearer token" {
+		t.Errorf("got %q, %v, want the token", got, err)
+	}
+}
+
+func TestGCSNamesInvalidCredentialsWithoutQuotingThem(t *testing.T) {
+	for value, want := range map[string]string{
+		`{"private_key":"hunter2"}`: "GOOGLE_APPLICATION_CREDENTIALS must name a readable file: no such file",
+		writeFile(t, "hunter2"):     "the file in GOOGLE_APPLICATION_CREDENTIALS is invalid",
+	} {
+		isolate(t, "GOOGLE_APPLICATION_CREDENTIALS="+value)
+		_, err := read(t, openFake(t, "gs://abc", replying(http.StatusOK, "")))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("got %v, want %q without the secret", err, want)
+		}
 	}
 }
 
