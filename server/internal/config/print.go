@@ -4,7 +4,11 @@ import (
 	"encoding"
 	"fmt"
 	"reflect"
+	"regexp"
 )
+
+// secretParameter matches the credentials that are commonly put in the query of a URL, such as Azure's sig.
+var secretParameter = regexp.MustCompile(`(?i)([?&][\w.-]*(?:sig|signature|secret|password|key|token)=)[^&]*`)
 
 // Redacted returns the settings in the structure of the configuration file, for encoding as YAML or
 // JSON. It replaces secrets, and omits settings that have neither a value nor a default.
@@ -35,6 +39,8 @@ func redactValue(v reflect.Value) any {
 	switch {
 	case v.Type() == durationType:
 		return fmt.Sprint(v.Interface())
+	case v.Kind() == reflect.String:
+		return secretParameter.ReplaceAllString(v.String(), "${1}REDACTED")
 	case isSection(v.Type()):
 		return redactSection(v)
 	case v.Kind() == reflect.Slice:

@@ -69,16 +69,40 @@ func Parse(s string) (Location, error) {
 	if err := parse.Text(s); err != nil {
 		return Location{}, err
 	}
-	switch u, err := url.Parse(s); {
+	// The errors do not quote the URL, which may contain a secret.
+	u, err := url.Parse(s)
+	if _, ok := errors.AsType[url.EscapeError](err); ok || strings.Contains(s, "#") {
+		return Location{}, errors.New("write % as %25 and # as %23 in a URL")
+	}
+	switch {
 	case err != nil:
 	case u.User != nil:
-		return Location{}, errors.New("the URL must not contain credentials; set them in the environment, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		return Location{}, errCredentials
 	case u.Scheme == "file" && u.Host == "" && u.Path != "" && u.RawQuery == "":
 		return Location{path: u.Path}, parse.Path(u.Path)
 	case slices.Contains(bucketSchemes, u.Scheme) && u.Host != "":
-		return Location{url: u}, nil
+		return Location{url: u}, checkBucketURL(u)
 	}
 	return Location{}, errors.New("the location must be a path, file:///PATH, s3://BUCKET/PATH, gs://BUCKET/PATH or azblob://CONTAINER/PATH")
+}
+
+var errCredentials = errors.New("the URL must not contain credentials; set them in the environment, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+
+// checkBucketURL refuses what would send the backups to another server than the intended one, or log a secret.
+func checkBucketURL(u *url.URL) error {
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil { // URL.Query would skip the parameter, which may be the endpoint
+		return errors.New("the URL's query is malformed; separate its parameters with &, and write % as %25 and ; as %3B")
+	}
+	hasPort := strings.Contains(u.Host, ":")
+	endpoint, err := url.Parse(query.Get("endpoint"))
+	switch {
+	case err == nil && endpoint.User != nil, hasPort && strings.Contains(u.Path, "@"): // a slash in the secret has ended the host
+		return errCredentials
+	case hasPort:
+		return errors.New("the URL must start with the name of a bucket; put the address of a server in the query, such as endpoint=URL")
+	}
+	return nil
 }
 
 // String returns the location without the URL's query.
