@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,8 +16,11 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/blobstore"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing/otlp"
 )
 
 func newConfigCommand(env *cmdutil.Env) *cobra.Command {
@@ -50,13 +55,18 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 			}
 			settings, _, err := loadSettings(cmd.Flags())
 			if err == nil && !skipFiles {
-				err = settings.CheckFiles()
+				err = cmp.Or(settings.CheckFiles(), checkBackupStore(cmd.Context(), settings.Backup.URL))
 			}
 			if err != nil {
 				return err
 			}
 			export, _ := settings.Tracing.Resolve(os.Getenv) // loadSettings has reported its error
 			warnings := append(settings.Warnings(!skipFiles), export.Warnings...)
+			if !skipFiles && export.URL != nil {
+				if _, err := otlp.New(otlp.Config{URL: export.URL, GRPC: export.GRPC}); err != nil {
+					warnings = append(warnings, "tracing is off: "+err.Error())
+				}
+			}
 			if !skipFiles && !settings.Bootstrap && len(settings.Join) == 0 && isMissingOrEmpty(settings.Dir) {
 				warnings = append(warnings, "the data directory is empty, so the node will not start until you set bootstrap or join")
 			}
@@ -71,6 +81,21 @@ It opens no port and writes no file, so it is safe to run beside a running node.
 	cmd.Flags().BoolVar(&skipFiles, "skip-files", false, "do not read the files that the settings refer to")
 	cmd.Flags().BoolVar(&show, "print", false, "print the effective settings, without secrets")
 	return cmd
+}
+
+// checkBackupStore opens the store as a starting node does, which does not use the network.
+func checkBackupStore(ctx context.Context, url string) error {
+	if url == "" {
+		return nil
+	}
+	location, err := store.Parse(url)
+	if err == nil {
+		_, err = location.Open(ctx, blobstore.Open)
+	}
+	if err != nil {
+		return exit.Usagef("see docs/guides/backup.md, and give this command the node's variables, such as AWS_REGION", "--backup-url: %v", err)
+	}
+	return nil
 }
 
 func isMissingOrEmpty(dir string) bool {

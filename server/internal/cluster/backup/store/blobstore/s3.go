@@ -119,7 +119,7 @@ func loadAWSConfig(ctx context.Context, query url.Values) (aws.Config, error) {
 func checkS3Address(name string, o s3.Options) error {
 	switch {
 	case o.Region == "":
-		return errors.New("no AWS region is configured")
+		return errors.New("no AWS region is configured; add region=NAME to the query")
 	case unsupportedBucket.MatchString(name):
 		return errors.New("directory buckets and S3 on Outposts are not supported")
 	case o.UseAccelerate && (o.UsePathStyle || o.BaseEndpoint != nil || o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled):

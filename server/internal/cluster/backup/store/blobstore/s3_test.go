@@ -37,7 +37,7 @@ func TestS3ResolvesAddress(t *testing.T) {
 		{"abc", services, "http://abc.file.test/k"},
 		{"abc", "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true" + services, "https://abc.s3.eu-west-1.amazonaws.com/k"},
 
-		{"abc", "AWS_REGION=", "no AWS region"},
+		{"abc", "AWS_REGION=", "no AWS region is configured; add region="},
 		{"abc?color=red", "", `unknown query parameter "color"`},
 		{"abc?fips=maybe", "", "invalid value for fips"},
 		{"abc?ssetype=rot13", "", "must be one of [AES256"},
