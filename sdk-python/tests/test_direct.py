@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import select
 import socket
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -54,10 +54,10 @@ def while_waiting(monkeypatch: pytest.MonkeyPatch, f: Callable[[], object]) -> N
     """Call `f` once, as a signal handler would be, while a caller waits for its response."""
     readable = BlockingWait.readable
 
-    def interrupted(*arguments: Any) -> Any:
+    async def interrupted(*_: object) -> bool:
         monkeypatch.setattr(BlockingWait, "readable", readable)
         f()
-        return readable(*arguments)
+        return True  # If the engine has read the response meanwhile, a poll would last 600 s.
 
     monkeypatch.setattr(BlockingWait, "readable", interrupted)
 
@@ -127,13 +127,18 @@ def test_broken_connection_is_retried_under_the_same_id(
     assert [holder.grant.depth for holder in client.get_lock(name).holders] == [1]
 
 
+@pytest.mark.parametrize("arguments", [(), (errno.ETIMEDOUT, "timed out")])
 def test_timeout_error_of_a_signal_handler_reaches_the_caller(
-    client: Client, session: Session, name: str, monkeypatch: pytest.MonkeyPatch
+    client: Client,
+    session: Session,
+    name: str,
+    monkeypatch: pytest.MonkeyPatch,
+    arguments: tuple[object, ...],
 ) -> None:
     """It is an OSError, like a failure of the connection."""
 
     def alarm(_: bytes) -> None:
-        raise TimeoutError
+        raise TimeoutError(*arguments)
 
     while_waiting(
         monkeypatch, lambda: setattr(session.direct.batch.call._connection.response, "feed", alarm)

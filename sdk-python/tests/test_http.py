@@ -6,6 +6,9 @@ import asyncio
 import contextlib
 import os
 import socket
+import ssl
+import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -77,6 +80,34 @@ async def test_response_of_a_server_that_then_closes(case: str) -> None:
                 result = translate_error(e).reason
             assert result == (reason or "a")
             await closed.wait()
+        stubs.http.close()
+
+
+async def test_context_that_verifies_in_do_handshake_can_refuse_a_server(tmp_path: Path) -> None:
+    """HF-11.11. On macOS and Windows, truststore verifies there instead of in OpenSSL."""
+
+    class Verifier(ssl.SSLObject):
+        def do_handshake(self) -> None:
+            super().do_handshake()
+            raise ssl.SSLCertVerificationError("the system does not trust it")
+
+    for arguments in (["ca"], ["node", "n1", "--host", "127.0.0.1"]):
+        command = [os.environ["HOLDFAST_BIN"], "cert", *arguments]
+        await asyncio.to_thread(subprocess.run, command, cwd=tmp_path, check=True)
+    identity = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    identity.load_cert_chain(tmp_path / "n1/tls.crt", tmp_path / "n1/tls.key")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.sslobject_class = Verifier
+
+    def serve(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.close()
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0, ssl=identity) as server:
+        url = f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        stubs = endpoint.Stubs(url, Credentials(tls=context))
+        with pytest.raises(ssl.SSLCertVerificationError, match="does not trust"):
+            await stubs.lock.get_lock(lock_pb.GetLockRequest())
         stubs.http.close()
 
 

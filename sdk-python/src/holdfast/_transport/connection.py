@@ -11,6 +11,7 @@ import contextlib
 import os
 import socket
 import ssl
+import traceback
 
 from httptools import (
     HttpParserCallbackError,
@@ -107,6 +108,8 @@ class Connection:
             self.read()  # Reading drives the handshake.
             while self._tls.version() is None:
                 await self.receive()
+            # Some contexts verify the certificate only here, such as truststore's on macOS.
+            self._tls.do_handshake()
 
     def send(self, request: bytes) -> None:
         """Start a request without blocking. `receive` writes what the socket has no room for."""
@@ -156,7 +159,8 @@ class Connection:
             self._fail(e)
 
     def _fail(self, e: OSError) -> None:
-        if e.errno is None and type(e) is not ConnectionError:
+        *_, (origin, _) = traceback.walk_tb(e.__traceback__)
+        if origin.f_globals.get("__name__") not in (__name__, "ssl"):
             raise e  # A signal handler has raised it, as those that time out a call do.
         self.error = self.error or e
 
