@@ -90,6 +90,38 @@ func TestBadRequestFailsAlone(t *testing.T) {
 	})
 }
 
+// replaceFirstResponse executes the first batch, but responds with body, as a faulty proxy may.
+func replaceFirstResponse(f *fakeCluster, body []byte) {
+	f.Inject(func(call fakecluster.Call) fakecluster.Fault {
+		if call.Method == "Execute" && call.N == 1 {
+			return fakecluster.Fault{Body: body}
+		}
+		return fakecluster.Fault{}
+	})
+}
+
+func TestMalformedResponseIsRetried(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		replaceFirstResponse(f, []byte{0x0a, 0x7f})
+		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
+		if err := h.Release(t.Context()); err != nil || f.Held() != 0 {
+			t.Fatalf("Release returned %v and left %d grants, want none", err, f.Held())
+		}
+	})
+}
+
+func TestResponseWithoutResultsLeavesNoGrant(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		replaceFirstResponse(f, []byte{})
+		_, err := c.Lock("a").Acquire(t.Context())
+		wantErr(t, err, ErrInternal)
+		time.Sleep(time.Second)
+		if f.Held() != 0 {
+			t.Fatalf("%d grants are left, want none", f.Held())
+		}
+	})
+}
+
 // HF-7.1, HF-11.7: a request whose response is lost is retried with the same ID.
 func TestLostResponseDoesNotGrantTwice(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {

@@ -103,6 +103,15 @@ async def test_request_id_window_limits_batch() -> None:
     assert [len(b.operations) for b in env.transport.batches] == [REQUEST_ID_WINDOW, 10]
 
 
+async def test_acquire_without_result_fails_and_is_cancelled() -> None:
+    env = SessionHarness()
+    op = env.submit()
+    env.transport.respond(lambda r: results())
+    await run_ready_tasks()
+    assert has_reason(op.error, Reason.INTERNAL)
+    assert last_batch_kinds(env) == ["cancel"]
+
+
 async def test_only_malformed_operation_is_rejected() -> None:
     """HF-11.6: the operations of a rejected batch are resent individually."""
     env = SessionHarness()

@@ -45,6 +45,7 @@ RESPONSES = {
     "after an interim response": (b"HTTP/1.1 103 Early Hints\r\n\r\n" + SIZED, None),
     "followed by another": (SIZED + SIZED.replace(BODY, BODY[:-1] + b"b"), None),
     "truncated": (SIZED[:-1], Reason.UNAVAILABLE),
+    "not a message": (OK + b"\r\n" + BODY[:-1], Reason.INTERNAL),
     "empty": (b"", Reason.UNAVAILABLE),
     "not HTTP": (b"SSH-2.0\r\n", Reason.UNAVAILABLE),
     "endless headers": (OK + b"a: b\r\n" * 30_000 + b"\r\n" + BODY, Reason.UNAVAILABLE),

@@ -81,6 +81,7 @@ type Fault struct {
 	ResponseDelay   time.Duration
 	OnResponse      func()        // runs after responseDelay, with Cluster.Mu held
 	DisconnectAfter time.Duration // break the connection if the call takes this long
+	Body            []byte        // execute the call, then respond with these bytes
 }
 
 type fakeSession struct {
@@ -228,7 +229,7 @@ func (f *Cluster) serveWithFaults(host string, mux http.Handler, w http.Response
 		_, _ = io.Copy(io.Discard, r.Body) // otherwise the client may see a write error instead
 		_ = connect.NewErrorWriter().Write(w, r, ft.Err)
 		return
-	case !ft.DropResponse && ft.ResponseDelay == 0 && ft.DisconnectAfter == 0:
+	case !ft.DropResponse && ft.ResponseDelay == 0 && ft.DisconnectAfter == 0 && ft.Body == nil:
 		mux.ServeHTTP(w, r)
 		return
 	}
@@ -249,6 +250,10 @@ func (f *Cluster) serveWithFaults(host string, mux http.Handler, w http.Response
 		f.Mu.Lock()
 		ft.OnResponse()
 		f.Mu.Unlock()
+	}
+	if ft.Body != nil {
+		rec.Body = bytes.NewBuffer(ft.Body)
+		rec.Header().Del("Content-Length")
 	}
 	for k, v := range rec.Header() {
 		w.Header()[k] = v

@@ -246,7 +246,8 @@ func (s *Session) send(b *batch) {
 		func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
 			return svc.Execute(ctx, req)
 		})
-	if err == nil && len(resp.GetResults()) != len(ops) {
+	incomplete := err == nil && len(resp.GetResults()) != len(ops) // the server may have executed the batch
+	if incomplete {
 		err = &apierror.Error{Reason: apierror.Internal, Permanent: true, Message: fmt.Sprintf(
 			"sent %d operations but received %d results", len(ops), len(resp.GetResults()))}
 	}
@@ -264,6 +265,9 @@ func (s *Session) send(b *batch) {
 		s.applyResponseLocked(ops, resp, timing)
 		s.moveStreamLocked()
 	default:
+		for _, o := range ops {
+			o.uncertain = o.uncertain || incomplete
+		}
 		s.batchFailedLocked(ops, err)
 	}
 	s.collecting = true // this sender drains the queues next

@@ -227,7 +227,7 @@ func TestMalformedResponsesAreClassified(t *testing.T) {
 		"not found":        {"HTTP/1.1 404 Not Found\r\n\r\n", apierror.Internal, false},
 		"Connect error":    {errorHeader + "\r\n" + `{"code":"permission_denied"}`, apierror.PermissionDenied, false},
 		"early hints":      {"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 429 Slow\r\n\r\n", apierror.Unavailable, true},
-		"invalid protobuf": {okHeader + "\r\n\xff", apierror.InvalidArgument, false},
+		"invalid protobuf": {okHeader + "\r\n\xff", apierror.Internal, true},
 		"truncated body":   {okHeader + "Content-Length: 9\r\n\r\n", apierror.Unavailable, true},
 		"oversized body":   {okHeader + "\r\n" + strings.Repeat("x", maxResponseBytes+1), apierror.RateLimited, true},
 	} {

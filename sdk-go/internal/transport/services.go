@@ -124,6 +124,11 @@ func (protoCodec) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	return data, nil
 }
 
+// Unmarshal does not leave a failure to Connect, whose CodeInvalidArgument would mean that the request
+// had no effect.
 func (protoCodec) Unmarshal(data []byte, message any) error {
-	return proto.Unmarshal(data, message.(proto.Message))
+	if err := proto.Unmarshal(data, message.(proto.Message)); err != nil {
+		return &apierror.Error{Reason: apierror.Internal, Message: "malformed response", Cause: err}
+	}
+	return nil
 }

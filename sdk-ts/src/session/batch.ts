@@ -205,6 +205,7 @@ export class Batcher {
           `server returned ${response.results.length} results for ${ops.length} operations`,
         );
         failure.permanent = true;
+        for (const op of ops) op.uncertain = true; // the server may have executed them
       }
       session.checkEpoch(response.cluster);
       if (response.throttleTime) session.context.transport.throttle.extend(durationFromProto(response.throttleTime));

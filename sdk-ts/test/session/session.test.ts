@@ -317,6 +317,15 @@ describe("abandoned operations", () => {
     assert.equal(op.error?.reason, "CANCELLED");
   });
 
+  test("an acquire without a result fails and is cancelled", async () => {
+    const f = new SessionFixture();
+    const op = f.submit();
+    f.server.respond(() => results());
+    await settle();
+    assert.equal(op.error?.reason, "INTERNAL");
+    assert.deepEqual(f.server.batches.slice(1).map(sentOps), [[["cancel", 1]]]);
+  });
+
   test("HF-7.5: a sent acquire is cancelled, and a racing grant is released", async () => {
     const f = new SessionFixture();
     const op = f.submit();

@@ -245,6 +245,7 @@ class Batcher:
             for op in ops:
                 op.attempt = None
                 op.may_have_applied |= failure is not None and execute.uncertain
+                op.uncertain |= failure is not None and response is not None  # results are missing
             if self._session.ended is not None:
                 return  # Ending the session has already failed every operation.
             if failure is None and response is not None:

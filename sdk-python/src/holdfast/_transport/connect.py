@@ -134,7 +134,7 @@ def _decode(data: bytearray, output: type[M]) -> M:
     try:
         message: M = output.from_binary(bytes(data))
     except ValueError as e:
-        raise ConnectError("invalid_argument", f"malformed response: {e}") from e
+        raise ConnectError("internal", f"malformed response: {e}") from e
     return message
 
 

@@ -243,6 +243,7 @@ public final class Batcher {
         settle(ops, response);
         session.events.onResponse();
       } else {
+        ops.forEach(op -> op.uncertain |= failure == null); // results are missing, but the batch may have been executed
         errors.onBatchError(ops, cause);
       }
       if (inFlight == 0) {

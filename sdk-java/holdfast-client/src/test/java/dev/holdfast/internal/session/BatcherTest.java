@@ -188,10 +188,13 @@ class BatcherTest {
   }
 
   @Test
-  void missingResultsFailWithInternal() {
+  void acquireWithoutResultFailsAndIsCancelled() {
     SessionFixture env = new SessionFixture();
     Op op = env.submit("a");
     env.server.respondToBatch(r -> results(List.<OperationResult>of()));
     assertEquals(Reason.INTERNAL, op.error.reason());
+    env.time.runDue();
+    assertEquals(List.of(1, 1), sizes(env));
+    assertEquals(1, env.server.batches.get(1).getOperations(0).getCancel().getRequestId());
   }
 }
