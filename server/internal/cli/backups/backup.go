@@ -117,9 +117,9 @@ func saveBackup(ctx context.Context, env *cmdutil.Env, repo *backup.Repository) 
 	defer cancel(nil)
 	r := &backupStream{bar: env.NewProgressBar("saving"), timeout: env.Timeout + backupIdleTimeout, cancel: cancel}
 	defer r.bar.Clear()
-	_, err := cmdutil.Invoke(ctx, env, true, func(attempt context.Context, n *cmdutil.Node) (_ struct{}, err error) {
-		if _, err = n.Cluster().AwaitLeader(attempt, &holdfastv1.AwaitLeaderRequest{}); err == nil {
-			err = r.open(ctx, n.Backups())
+	_, err := cmdutil.InvokeFunc(ctx, env, true, func(attempt context.Context, n *cmdutil.Node) (_ struct{}, err error) {
+		if _, err = n.AwaitLeader(attempt, &holdfastv1.AwaitLeaderRequest{}); err == nil {
+			err = r.open(ctx, n)
 		}
 		return struct{}{}, err
 	})
@@ -142,9 +142,7 @@ func explainSaveError(ctx context.Context, env *cmdutil.Env, err error) error {
 		return err
 	}
 	status, statusErr := cmdutil.CallWithRetry(ctx, env, statusTimeout,
-		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
-			return n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-		})
+		cmdutil.Bind((*cmdutil.Node).GetStatus, &holdfastv1.GetStatusRequest{}))
 	if statusErr == nil && !status.GetHealthy() || apierror.Detail(statusErr).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_NO_QUORUM {
 		return exit.Errorf(exit.Unavailable, "run holdfast cluster doctor; to preserve a node's state now, stop it and copy its data directory",
 			"cannot take a backup, because the cluster has no quorum")

@@ -263,9 +263,7 @@ func formatMicros(us int64) string { return output.RoundDuration(time.Duration(u
 // homeEndpoints returns the endpoints of the cluster that serves the namespace.
 func homeEndpoints(ctx context.Context, env *cmdutil.Env) ([]string, error) {
 	request := &holdfastv1.GetLockRequest{Name: "holdfast/home", Namespace: env.Namespace, Stale: true}
-	_, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
-		return n.Locks().GetLock(ctx, request)
-	})
+	_, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, request)
 	if err != nil && apierror.Detail(err).GetReason() != holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
 		return nil, err
 	}

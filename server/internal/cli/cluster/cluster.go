@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
@@ -31,10 +30,7 @@ func newClusterCommand(env *cmdutil.Env) *cobra.Command {
   holdfast cluster transfer n2`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &holdfastv1.TransferLeadershipRequest{NodeId: strings.Join(args, "")}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.TransferLeadershipResponse, error) {
-					return n.Cluster().TransferLeadership(ctx, request)
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).TransferLeadership, request)
 			if err != nil {
 				return err
 			}
@@ -55,10 +51,7 @@ func newStatusCommand(env *cmdutil.Env) *cobra.Command {
 cannot commit writes, and with 1 if the endpoints belong to different clusters.`,
 		Example: `  holdfast cluster status`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
-					return n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).GetStatus, &holdfastv1.GetStatusRequest{})
 			if err != nil {
 				return err
 			}

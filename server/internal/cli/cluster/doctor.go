@@ -48,9 +48,7 @@ func runDoctor(ctx context.Context, env *cmdutil.Env) error {
 		return exit.Errorf(exit.Denied, "ask an administrator for a role with that action", "cluster doctor requires the monitor action")
 	}
 	diagnosis, err := cmdutil.CallWithin(ctx, env, env.Timeout, holdfast.CallOptions{Idempotent: true, Only: &node.Node},
-		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.DiagnoseResponse, error) {
-			return n.Cluster().Diagnose(ctx, &holdfastv1.DiagnoseRequest{})
-		})
+		cmdutil.Bind((*cmdutil.Node).Diagnose, &holdfastv1.DiagnoseRequest{}))
 	if err != nil {
 		return err
 	}
@@ -73,9 +71,9 @@ func runDoctor(ctx context.Context, env *cmdutil.Env) error {
 // findLeader returns the leader and its status if it is among the endpoints, and otherwise any node that
 // responds. A partitioned follower would blame all the others.
 func findLeader(ctx context.Context, env *cmdutil.Env) (node *cmdutil.Node, status *holdfastv1.GetStatusResponse, err error) {
-	status, err = cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
+	status, err = cmdutil.InvokeFunc(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
 		node = n
-		return n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
+		return n.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 	})
 	if err != nil || status.GetLeaderId() == status.GetNodeId() {
 		return node, status, err
@@ -90,7 +88,7 @@ func findLeader(ctx context.Context, env *cmdutil.Env) (node *cmdutil.Node, stat
 	var first sync.Once
 	for _, n := range nodes {
 		wg.Go(func() {
-			if other, err := n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{}); err == nil && other.GetLeaderId() == other.GetNodeId() {
+			if other, err := n.GetStatus(ctx, &holdfastv1.GetStatusRequest{}); err == nil && other.GetLeaderId() == other.GetNodeId() {
 				first.Do(func() { node, status = n, other })
 				cancel()
 			}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -22,10 +20,7 @@ command into a startup script. It requires the admin action.`,
 			if err := env.CheckOneCluster(cmd.Context(), cmdutil.ClusterCheckGrace); err != nil {
 				return err
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.EndGracePeriodResponse, error) {
-					return n.Cluster().EndGracePeriod(ctx, &holdfastv1.EndGracePeriodRequest{})
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).EndGracePeriod, &holdfastv1.EndGracePeriodRequest{})
 			if err != nil {
 				return err
 			}

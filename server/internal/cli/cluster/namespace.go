@@ -41,7 +41,7 @@ and the last move of each. All other namespaces live in the directory cluster. A
 responds from its copy of the directory, which may be stale. This requires the monitor action.`,
 		Example: `  holdfast namespace list`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			directory, err := cmdutil.Invoke(cmd.Context(), env, true, cmdutil.GetDirectory)
+			directory, err := env.FetchDirectory(cmd.Context())
 			switch {
 			case err != nil && !cmdutil.IsDenied(err):
 				return err
@@ -141,9 +141,8 @@ from a backup instead if you can, which also brings back its roles and quotas.`,
 			if err := confirmForget(cmd.Context(), env, args[0], grace); err != nil {
 				return err
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ForgetClusterResponse, error) {
-				return n.Shards().ForgetCluster(ctx, &holdfastv1.ForgetClusterRequest{Cluster: args[0], Grace: durationpb.New(grace)})
-			})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).ForgetCluster,
+				&holdfastv1.ForgetClusterRequest{Cluster: args[0], Grace: durationpb.New(grace)})
 			if err != nil {
 				return err
 			}
@@ -161,7 +160,7 @@ from a backup instead if you can, which also brings back its roles and quotas.`,
 }
 
 func confirmForget(ctx context.Context, env *cmdutil.Env, name string, grace time.Duration) error {
-	directory, err := cmdutil.Invoke(ctx, env, true, cmdutil.GetDirectory)
+	directory, err := env.FetchDirectory(ctx)
 	if err != nil {
 		return err
 	}
@@ -197,9 +196,7 @@ two clusters can grant the same lock.`,
 			if err != nil {
 				return err
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ForceReconcileResponse, error) {
-				return n.Shards().ForceReconcile(ctx, &holdfastv1.ForceReconcileRequest{Cluster: args[0]})
-			})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).ForceReconcile, &holdfastv1.ForceReconcileRequest{Cluster: args[0]})
 			if err != nil {
 				return err
 			}

@@ -78,9 +78,7 @@ Exits with 1 if the move was aborted. Requires the admin action.`,
 }
 
 func moveNamespace(ctx context.Context, env *cmdutil.Env, request *holdfastv1.MoveNamespaceRequest, detach bool) error {
-	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.MoveNamespaceResponse, error) {
-		return n.Shards().MoveNamespace(ctx, request)
-	})
+	res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).MoveNamespace, request)
 	if err != nil {
 		return err
 	}
@@ -95,9 +93,7 @@ func moveNamespace(ctx context.Context, env *cmdutil.Env, request *holdfastv1.Mo
 }
 
 func abortMove(ctx context.Context, env *cmdutil.Env, namespace string, detach bool) error {
-	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.AbortMoveResponse, error) {
-		return n.Shards().AbortMove(ctx, &holdfastv1.AbortMoveRequest{Namespace: namespace})
-	})
+	res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).AbortMove, &holdfastv1.AbortMoveRequest{Namespace: namespace})
 	if err != nil {
 		return err
 	}
@@ -140,7 +136,7 @@ func followMove(ctx context.Context, env *cmdutil.Env, entry *holdfastv1.Directo
 			return nil, ctx.Err()
 		case <-time.After(interval):
 		}
-		directory, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.GetDirectory)
+		directory, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.Bind((*cmdutil.Node).GetDirectory, &holdfastv1.GetDirectoryRequest{}))
 		if err != nil {
 			return nil, err
 		}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"context"
-
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -18,10 +16,7 @@ removed member. A node with that certificate can then join as a new member.`,
 		Example: `  holdfast cluster readmit n4`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &holdfastv1.ReadmitMemberRequest{NodeId: args[0]}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ReadmitMemberResponse, error) {
-					return n.Cluster().ReadmitMember(ctx, request)
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).ReadmitMember, request)
 			if err != nil {
 				return err
 			}

@@ -36,9 +36,7 @@ func removeMember(ctx context.Context, env *cmdutil.Env, node string, former boo
 	if err := env.CheckOneCluster(ctx, cmdutil.ClusterCheckGrace); err != nil {
 		return err
 	}
-	status, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatusResponse, error) {
-		return n.Cluster().GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-	})
+	status, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetStatus, &holdfastv1.GetStatusRequest{})
 	if err != nil {
 		return err
 	}
@@ -71,10 +69,7 @@ func removeFormerMember(ctx context.Context, env *cmdutil.Env, status *holdfastv
 
 func requestRemoval(ctx context.Context, env *cmdutil.Env, id, result string) error {
 	request := &holdfastv1.RemoveMemberRequest{NodeId: id}
-	res, err := cmdutil.Invoke(ctx, env, false, // not idempotent: a retry would not find the member
-		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RemoveMemberResponse, error) {
-			return n.Cluster().RemoveMember(ctx, request)
-		})
+	res, err := cmdutil.Invoke(ctx, env, false, (*cmdutil.Node).RemoveMember, request) // not idempotent: a retry would not find the member
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -23,10 +22,7 @@ and changes nothing else: a node that has yet to catch up still does not vote. E
 if a member did not respond.`,
 		Example: `  holdfast cluster clear-rollback`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := cmdutil.Invoke(cmd.Context(), env, false,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ClearRollbackResponse, error) {
-					return n.Cluster().ClearRollback(ctx, &holdfastv1.ClearRollbackRequest{})
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).ClearRollback, &holdfastv1.ClearRollbackRequest{})
 			if err != nil {
 				return err
 			}

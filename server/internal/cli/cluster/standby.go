@@ -74,7 +74,7 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 	}
 	var clients []promotion.StatusClient
 	for _, n := range nodes {
-		clients = append(clients, n.Cluster())
+		clients = append(clients, n)
 	}
 	found, status, err := promotion.FindStandby(ctx, clients, env.Timeout)
 	switch {
@@ -101,7 +101,7 @@ func promote(ctx context.Context, env *cmdutil.Env, req *holdfastv1.PromoteStand
 	}
 	call, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	started, err := nodes[found].Cluster().PromoteStandby(call, req)
+	started, err := nodes[found].PromoteStandby(call, req)
 	if err != nil {
 		return explainPromotionError(err)
 	}

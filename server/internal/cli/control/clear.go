@@ -43,9 +43,8 @@ func clearTombstones(ctx context.Context, env *cmdutil.Env, name string, lockDel
 		if !ts.GetMinHold() && !lockDelays {
 			continue
 		}
-		_, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ClearTombstoneResponse, error) {
-			return n.Admin().ClearTombstone(ctx, &holdfastv1.ClearTombstoneRequest{GrantId: ts.GetGrantId(), Name: name, Namespace: env.Namespace})
-		})
+		_, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).ClearTombstone,
+			&holdfastv1.ClearTombstoneRequest{GrantId: ts.GetGrantId(), Name: name, Namespace: env.Namespace})
 		if err != nil && apierror.Detail(err).GetField() != "grant_id" { // that error means that it is already gone
 			return err
 		}

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -39,9 +38,7 @@ prefix, follow this with 'holdfast request-release'.`,
 				return err
 			}
 			request.Namespace = env.Namespace
-			res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.FreezeResponse, error) {
-				return n.Admin().Freeze(ctx, request)
-			})
+			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).Freeze, request)
 			if err != nil {
 				return err
 			}
@@ -67,9 +64,8 @@ func newThawCommand(env *cmdutil.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, false, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ThawResponse, error) {
-				return n.Admin().Thaw(ctx, &holdfastv1.ThawRequest{Prefix: prefix, Namespace: env.Namespace})
-			})
+			res, err := cmdutil.Invoke(cmd.Context(), env, false, (*cmdutil.Node).Thaw,
+				&holdfastv1.ThawRequest{Prefix: prefix, Namespace: env.Namespace})
 			if err != nil {
 				return err
 			}
@@ -89,9 +85,8 @@ func newFreezesCommand(env *cmdutil.Env) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
-				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListFreezesResponse, error) {
-					return n.Admin().ListFreezes(ctx, &holdfastv1.ListFreezesRequest{Namespace: namespace, Stale: list.Stale})
-				})
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).ListFreezes,
+					&holdfastv1.ListFreezesRequest{Namespace: namespace, Stale: list.Stale})
 				for _, f := range res.GetFreezes() {
 					list.Row(output.Prefix(f.GetPrefix()), f.GetPrincipal(), f.GetReason())
 				}

@@ -80,9 +80,7 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 }
 
 func requestRelease(ctx context.Context, env *cmdutil.Env, request *holdfastv1.RequestReleaseRequest) (*holdfastv1.RequestReleaseResponse, error) {
-	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RequestReleaseResponse, error) {
-		return n.Admin().RequestRelease(ctx, request)
-	})
+	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.Bind((*cmdutil.Node).RequestRelease, request))
 	if err != nil {
 		return nil, err
 	}

@@ -110,9 +110,7 @@ func waitToRecheck(ctx context.Context) error {
 }
 
 func getLock(ctx context.Context, env *cmdutil.Env, name string) (*holdfastv1.GetLockResponse, error) {
-	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
-		return n.Locks().GetLock(ctx, &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace})
-	})
+	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace})
 }
 
 func isIntention(m holdfastv1.Mode) bool {

@@ -65,10 +65,8 @@ command lists them and exits with 1.`,
 				return previewRevoke(cmd.Context(), env, id, 0)
 			}
 			preview, previewErr := fetchPreview(cmd.Context(), env, id, 0)
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeSessionResponse, error) {
-					return n.Admin().RevokeSession(ctx, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: env.Namespace, Reason: reason})
-				}))
+			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true,
+				cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).RevokeSession, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: env.Namespace, Reason: reason})))
 			if err != nil {
 				return err
 			}
@@ -86,12 +84,10 @@ command lists them and exits with 1.`,
 }
 
 func revokeGrant(ctx context.Context, env *cmdutil.Env, grant holdfast.GrantRef, reason string) error {
-	res, err := cmdutil.Invoke(ctx, env, true,
-		cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeGrantResponse, error) {
-			return n.Admin().RevokeGrant(ctx, &holdfastv1.RevokeGrantRequest{
-				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, Reason: reason,
-			})
-		}))
+	res, err := cmdutil.InvokeFunc(ctx, env, true,
+		cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).RevokeGrant, &holdfastv1.RevokeGrantRequest{
+			GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, Reason: reason,
+		})))
 	if err != nil {
 		return err
 	}
@@ -108,9 +104,8 @@ func revokedOrEnded(stamp *holdfastv1.Stamp) string {
 }
 
 func fetchPreview(ctx context.Context, env *cmdutil.Env, session uint64, grant int64) (*holdfastv1.PreviewRevokeResponse, error) {
-	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.PreviewRevokeResponse, error) {
-		return n.Browse().PreviewRevoke(ctx, &holdfastv1.PreviewRevokeRequest{SessionId: session, GrantId: grant, Namespace: env.Namespace})
-	})
+	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).PreviewRevoke,
+		&holdfastv1.PreviewRevokeRequest{SessionId: session, GrantId: grant, Namespace: env.Namespace})
 }
 
 // notAllowedNote ends the preview of a revocation that would be denied.

@@ -129,9 +129,7 @@ func confirmSessions(ctx context.Context, env *cmdutil.Env, principal string, se
 // allNamespaces is like Env.AllNamespaces, but fails instead of omitting a namespace.
 func allNamespaces(ctx context.Context, env *cmdutil.Env) (all cmdutil.Namespaces, err error) {
 	// Unlike ListNamespaces, this fails if the caller cannot see every namespace.
-	_, err = cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListSessionsResponse, error) {
-		return n.Sessions().ListSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: policy.Wildcard, PageSize: 1})
-	})
+	_, err = cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).ListSessions, &holdfastv1.ListSessionsRequest{Namespace: policy.Wildcard, PageSize: 1})
 	if err != nil {
 		return all, err
 	}
@@ -175,9 +173,8 @@ func addRemainsOf(ctx context.Context, env *cmdutil.Env, left *remaining, princi
 }
 
 func isAllowed(ctx context.Context, env *cmdutil.Env, action policy.Action, namespace, name string) (bool, error) {
-	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CheckAccessResponse, error) {
-		return n.Auth().CheckAccess(ctx, &holdfastv1.CheckAccessRequest{Action: action.String(), Namespace: namespace, Name: name})
-	})
+	res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).CheckAccess,
+		&holdfastv1.CheckAccessRequest{Action: action.String(), Namespace: namespace, Name: name})
 	return res.GetAllowed(), err
 }
 
@@ -186,9 +183,7 @@ func revokeSessions(ctx context.Context, env *cmdutil.Env, sessions []*holdfastv
 	for _, s := range sessions {
 		request := &holdfastv1.RevokeSessionRequest{SessionId: s.GetSessionId(), Namespace: s.GetNamespace(), Reason: reason}
 		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout,
-			cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeSessionResponse, error) {
-				return n.Admin().RevokeSession(ctx, request)
-			}))
+			cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).RevokeSession, request)))
 		switch rejection := apierror.Detail(err).GetReason(); {
 		case err == nil:
 			_ = env.PrintResult(s, "%s session=%d namespace=%s", revokedOrEnded(res.GetStamp()), s.GetSessionId(), s.GetNamespace()) // the root command reports write errors

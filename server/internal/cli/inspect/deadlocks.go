@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -40,9 +39,7 @@ Use 'holdfast inversions' to find the deadlocks that have not happened yet.`,
 			}
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
 				request.Namespace, request.Stale = namespace, list.Stale
-				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListDeadlocksResponse, error) {
-					return n.Admin().ListDeadlocks(ctx, request)
-				})
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).ListDeadlocks, request)
 				countOutages(cmd.Context(), env, namespace, res)
 				addDeadlocks(list, res)
 				return res, err
@@ -121,9 +118,7 @@ orders/2, form one class. Each step shows its first occurrence.`,
 			found := 0
 			err := list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
 				request.Namespace, request.Stale = namespace, list.Stale
-				res, err := cmdutil.Invoke(cmd.Context(), env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListInversionsResponse, error) {
-					return n.Stats().ListInversions(ctx, request)
-				})
+				res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).ListInversions, request)
 				found += len(res.GetInversions()) + len(res.GetViolations())
 				addInversions(list, res)
 				return res, err

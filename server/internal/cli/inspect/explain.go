@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,10 +37,7 @@ and what can be done about them. Use 'holdfast waits' to find a request.`,
 			if len(args) == 1 {
 				request.Name = args[0]
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ExplainWaitResponse, error) {
-					return n.Locks().ExplainWait(ctx, request)
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).ExplainWait, request)
 			if err != nil {
 				return err
 			}

@@ -82,9 +82,7 @@ func fetchHistory(ctx context.Context, env *cmdutil.Env, req *holdfastv1.GetHist
 	all := &holdfastv1.GetHistoryResponse{Complete: true}
 	for more := true; more; more = all.NextPageToken != "" && limit > 0 {
 		req.PageSize, req.PageToken = min(limit, cmdutil.PageSize), all.NextPageToken
-		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetHistoryResponse, error) {
-			return n.History().GetHistory(ctx, req)
-		})
+		page, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetHistory, req)
 		if err != nil {
 			return nil, err
 		}

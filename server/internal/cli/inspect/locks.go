@@ -137,9 +137,7 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 
 func getLock(ctx context.Context, env *cmdutil.Env, namespace, name string, stale bool) (*holdfastv1.GetLockResponse, error) {
 	request := &holdfastv1.GetLockRequest{Name: name, Namespace: namespace, Stale: stale}
-	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
-		return n.Locks().GetLock(ctx, request)
-	})
+	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, request)
 }
 
 // printCover prints what blocks a name from above, if anything does.

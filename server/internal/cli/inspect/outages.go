@@ -36,9 +36,7 @@ func countOutages(ctx context.Context, env *cmdutil.Env, namespace string, res s
 	}
 	ctx, cancel := context.WithTimeout(ctx, outagesTimeout)
 	defer cancel()
-	list, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListOutagesResponse, error) {
-		return n.History().ListOutages(ctx, request)
-	})
+	list, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).ListOutages, request)
 	if err == nil && len(list.GetOutages()) > 0 {
 		addOutages(res, list.GetOutages())
 	}

@@ -86,9 +86,7 @@ namespace has just moved.`,
 }
 
 func fetchStats(ctx context.Context, env *cmdutil.Env, request *holdfastv1.GetStatsRequest) (*holdfastv1.GetStatsResponse, error) {
-	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetStatsResponse, error) {
-		return n.Stats().GetStats(ctx, request)
-	})
+	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetStats, request)
 }
 
 func newTopCommand(env *cmdutil.Env) *cobra.Command {

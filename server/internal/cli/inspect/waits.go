@@ -55,9 +55,7 @@ the others. Use 'holdfast explain NAME' to follow a chain of blockers to its cau
 func fetchWaits(ctx context.Context, env *cmdutil.Env, first *holdfastv1.ListWaitsRequest) (*holdfastv1.ListWaitsResponse, error) {
 	var waits []*holdfastv1.Wait
 	for request := proto.CloneOf(first); ; {
-		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListWaitsResponse, error) {
-			return n.Browse().ListWaits(ctx, request)
-		})
+		page, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).ListWaits, request)
 		if err != nil {
 			return nil, err
 		}

@@ -99,7 +99,7 @@ func watchNode(ctx context.Context, env *cmdutil.Env, n *cmdutil.Node, request *
 			err = errUnresponsive
 		}
 	}()
-	stream, err := n.Locks().WatchLocks(ctx, request)
+	stream, err := n.WatchLocks(ctx, request)
 	if err != nil {
 		return last, err
 	}

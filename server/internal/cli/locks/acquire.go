@@ -180,9 +180,7 @@ func acquireWithRetry(ctx context.Context, env *cmdutil.Env, request *holdfastv1
 	for {
 		request.Nonce = newNonce()
 		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout+wait,
-			func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.AcquireResponse, error) {
-				return n.Locks().Acquire(ctx, request)
-			})
+			cmdutil.Bind((*cmdutil.Node).Acquire, request))
 		if ctx.Err() != nil {
 			withdraw(env, request)
 		}
@@ -202,9 +200,7 @@ func acquireWithRetry(ctx context.Context, env *cmdutil.Env, request *holdfastv1
 // the same nonce reveals that grant.
 func withdraw(env *cmdutil.Env, request *holdfastv1.AcquireRequest) {
 	res, err := cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout,
-		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.AcquireResponse, error) {
-			return n.Locks().Acquire(ctx, request)
-		})
+		cmdutil.Bind((*cmdutil.Node).Acquire, request))
 	if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
 		return
 	}
@@ -213,9 +209,7 @@ func withdraw(env *cmdutil.Env, request *holdfastv1.AcquireRequest) {
 		Namespace: request.GetNamespace(),
 	}
 	_, _ = cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout, // on failure, the grant expires with its TTL
-		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ReleaseResponse, error) {
-			return n.Locks().Release(ctx, release)
-		})
+		cmdutil.Bind((*cmdutil.Node).Release, release))
 }
 
 // exitCodeOf returns the exit code for an outcome other than GRANTED. Scripts take exit.NotAcquired as proof

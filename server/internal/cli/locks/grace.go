@@ -31,9 +31,7 @@ func watchForGracePeriod(ctx context.Context, env *cmdutil.Env, request *holdfas
 		defer close(done)
 		get := &holdfastv1.GetLockRequest{Name: request.GetClaims()[0].GetName(), Namespace: env.Namespace, Stale: true}
 		res, _ := cmdutil.CallWithRetry(ctx, env, cmdutil.RetryNoticeDelay/2, // too short for a second retry notice
-			func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
-				return n.Locks().GetLock(ctx, get)
-			})
+			cmdutil.Bind((*cmdutil.Node).GetLock, get))
 		printGraceNotice(env, res)
 	})
 	return func() {

@@ -1,7 +1,6 @@
 package locks
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -32,10 +31,7 @@ TTL and its lease, if it has one. Prints the time remaining until it expires.`,
 				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, RequestId: newRequestID(),
 				Lease: cmdutil.OptionalDuration(lease), MinHold: cmdutil.OptionalDuration(minHold),
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RenewResponse, error) {
-					return n.Locks().Renew(ctx, request)
-				})
+			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).Renew, request)
 			if err != nil {
 				return err
 			}
@@ -71,10 +67,8 @@ namespace. To take a lock away from another client, use 'revoke'.`,
 				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, RequestId: newRequestID(),
 				WaiveMinHold: waive,
 			}
-			res, err := cmdutil.Invoke(cmd.Context(), env, true,
-				cmdutil.TolerateAlreadyEnded(func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ReleaseResponse, error) {
-					return n.Locks().Release(ctx, request)
-				}))
+			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true,
+				cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).Release, request)))
 			if err != nil {
 				return err
 			}

@@ -277,9 +277,7 @@ func printWaitNotice(ctx context.Context, env *cmdutil.Env, names []string) {
 	request := &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace, Stale: true}
 	// Avoid cmdutil.Invoke: it installs a SIGINT handler, so the command would not inherit an ignored
 	// SIGINT.
-	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetLockResponse, error) {
-		return n.Locks().GetLock(ctx, request)
-	})
+	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.Bind((*cmdutil.Node).GetLock, request))
 	if printGraceNotice(env, res) {
 		return
 	}
@@ -337,7 +335,5 @@ func releaseLock(env *cmdutil.Env, h lockHandle, name string) {
 func waiveMinHold(env *cmdutil.Env, h *holdfast.Handle) {
 	request := &holdfastv1.ReleaseRequest{GrantId: h.Ref().GrantID, SessionId: h.Ref().SessionID, Namespace: env.Namespace, WaiveMinHold: true}
 	_, _ = cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout,
-		func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ReleaseResponse, error) {
-			return n.Locks().Release(ctx, request)
-		})
+		cmdutil.Bind((*cmdutil.Node).Release, request))
 }

@@ -94,7 +94,7 @@ func listAuditRecords(ctx context.Context, env *cmdutil.Env, req *holdfastv1.Lis
 		var responder *cmdutil.Node
 		page, err := cmdutil.CallWithin(ctx, env, env.Timeout, opts, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListAuditRecordsResponse, error) {
 			responder = n
-			return n.Audit().ListAuditRecords(ctx, req)
+			return n.ListAuditRecords(ctx, req)
 		})
 		if err != nil {
 			return err
@@ -175,9 +175,7 @@ or rewritten up to this point. If a node fails, the other nodes' checkpoints are
 			defer stop()
 			for _, node := range nodes {
 				opts := holdfast.CallOptions{Idempotent: true, Only: &node.Node}
-				res, err := cmdutil.CallWithin(ctx, env, env.Timeout, opts, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetAuditCheckpointsResponse, error) {
-					return n.Audit().GetAuditCheckpoints(ctx, &holdfastv1.GetAuditCheckpointsRequest{})
-				})
+				res, err := cmdutil.CallWithin(ctx, env, env.Timeout, opts, cmdutil.Bind((*cmdutil.Node).GetAuditCheckpoints, &holdfastv1.GetAuditCheckpointsRequest{}))
 				if errors.Is(err, context.Canceled) {
 					return err
 				}

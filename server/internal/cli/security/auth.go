@@ -43,7 +43,7 @@ func newWhoAmICommand(env *cmdutil.Env) *cobra.Command {
 		Example: `  holdfast auth whoami --auth-token-file billing.token`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			d, answers, err := askAboutAccess(cmd.Context(), env, whoAmI)
+			d, answers, err := askAboutAccess(cmd.Context(), env, cmdutil.Bind((*cmdutil.Node).WhoAmI, &holdfastv1.WhoAmIRequest{}))
 			if err != nil {
 				return err
 			}
@@ -57,10 +57,6 @@ func newWhoAmICommand(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
-func whoAmI(ctx context.Context, n *cmdutil.Node) (*holdfastv1.WhoAmIResponse, error) {
-	return n.Auth().WhoAmI(ctx, &holdfastv1.WhoAmIRequest{})
-}
-
 // askAboutAccess asks every cluster. Most callers may not list the clusters, and must still be able to check their
 // credential, so they get the answer of one with a note.
 func askAboutAccess[T any](ctx context.Context, env *cmdutil.Env, ask func(context.Context, *cmdutil.Node) (T, error)) (*cmdutil.Deployment, []cmdutil.Answer[T], error) {
@@ -72,7 +68,7 @@ func askAboutAccess[T any](ctx context.Context, env *cmdutil.Env, ask func(conte
 		d = &cmdutil.Deployment{Clusters: d.Clusters}
 		fmt.Fprintln(env.Stderr, "note: this covers one cluster of a sharded deployment; check a namespace in any of them with: holdfast auth can-i lock NAME --namespace NAMESPACE")
 	}
-	answers, err := cmdutil.ReadEach(d, func(c cmdutil.Cluster) (T, error) { return cmdutil.Invoke(ctx, c.Env, true, ask) })
+	answers, err := cmdutil.ReadEach(d, func(c cmdutil.Cluster) (T, error) { return cmdutil.InvokeFunc(ctx, c.Env, true, ask) })
 	return d, answers, err
 }
 
@@ -170,11 +166,9 @@ deployment, the command asks every cluster about them, and lists the answers if 
 }
 
 func checkAccess(ctx context.Context, env *cmdutil.Env, request *holdfastv1.CheckAccessRequest) error {
-	ask := func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CheckAccessResponse, error) {
-		return n.Auth().CheckAccess(ctx, request)
-	}
+	ask := cmdutil.Bind((*cmdutil.Node).CheckAccess, request)
 	if action, _ := policy.ParseAction(request.GetAction()); !action.IsCluster() { // the call is redirected to the home
-		res, err := cmdutil.Invoke(ctx, env, true, ask)
+		res, err := cmdutil.InvokeFunc(ctx, env, true, ask)
 		if err != nil {
 			return err
 		}

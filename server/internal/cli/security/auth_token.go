@@ -140,9 +140,7 @@ func revokeToken(ctx context.Context, env *cmdutil.Env, request *holdfastv1.Revo
 		return err
 	}
 	answers := cmdutil.AskEach(d.Clusters, func(c cmdutil.Cluster) (*holdfastv1.RevokeTokenResponse, error) {
-		return cmdutil.Invoke(ctx, c.Env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RevokeTokenResponse, error) {
-			return n.Auth().RevokeToken(ctx, request)
-		})
+		return cmdutil.Invoke(ctx, c.Env, true, (*cmdutil.Node).RevokeToken, request)
 	})
 	if len(answers) == 1 && answers[0].Err != nil && d.Directory == nil {
 		return answers[0].Err
@@ -171,9 +169,7 @@ func isUnauthenticated(err error) bool {
 
 func fetchTokens(ctx context.Context, env *cmdutil.Env) (tokens []*holdfastv1.ApiToken, err error) {
 	for request := (&holdfastv1.ListTokensRequest{PageSize: cmdutil.PageSize}); ; {
-		page, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.ListTokensResponse, error) {
-			return n.Auth().ListTokens(ctx, request)
-		})
+		page, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).ListTokens, request)
 		tokens, request.PageToken = append(tokens, page.GetTokens()...), page.GetNextPageToken()
 		if err != nil || request.PageToken == "" {
 			return tokens, err

@@ -12,16 +12,16 @@ import (
 // createTokenOnce creates one token, even if responses are lost (HF-15.11). It sets the ID in request.
 func createTokenOnce(ctx context.Context, env *cmdutil.Env, request *holdfastv1.CreateTokenRequest) (*holdfastv1.CreateTokenResponse, error) {
 	request.Id = authn.NewTokenID()
-	return cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CreateTokenResponse, error) {
-		res, err := n.Auth().CreateToken(ctx, request)
+	return cmdutil.InvokeFunc(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.CreateTokenResponse, error) {
+		res, err := n.CreateToken(ctx, request)
 		if apierror.Detail(err).GetField() != "id" {
 			return res, err
 		}
 		// An earlier attempt has created the token, and nobody has its secret.
-		if _, err := n.Auth().RevokeToken(ctx, &holdfastv1.RevokeTokenRequest{Id: request.GetId()}); err != nil {
+		if _, err := n.RevokeToken(ctx, &holdfastv1.RevokeTokenRequest{Id: request.GetId()}); err != nil {
 			return nil, err
 		}
 		request.Id = authn.NewTokenID()
-		return n.Auth().CreateToken(ctx, request)
+		return n.CreateToken(ctx, request)
 	})
 }

@@ -78,9 +78,7 @@ Exits with 1 if a member is unreachable, or if its key file lacks the key that i
 }
 
 func encryptionStatus(ctx context.Context, env *cmdutil.Env) (*holdfastv1.EncryptionStatus, error) {
-	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetEncryptionStatusResponse, error) {
-		return n.Keys().GetEncryptionStatus(ctx, &holdfastv1.GetEncryptionStatusRequest{})
-	})
+	res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetEncryptionStatus, &holdfastv1.GetEncryptionStatusRequest{})
 	return res.GetStatus(), err
 }
 
@@ -105,9 +103,7 @@ func rotateKeys(ctx context.Context, env *cmdutil.Env, wait time.Duration) error
 	if wait < 0 {
 		return exit.Usagef("use 0 to return immediately", "--wait %s: must not be negative", wait)
 	}
-	res, err := cmdutil.Invoke(ctx, env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.RotateEncryptionKeysResponse, error) {
-		return n.Keys().RotateEncryptionKeys(ctx, &holdfastv1.RotateEncryptionKeysRequest{})
-	})
+	res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).RotateEncryptionKeys, &holdfastv1.RotateEncryptionKeysRequest{})
 	status, deadline := res.GetStatus(), time.Now().Add(wait)
 	for err == nil && !status.GetRotationComplete() && !hasMemberError(status) && time.Now().Before(deadline) {
 		time.Sleep(rotationPollInterval)

@@ -183,9 +183,7 @@ func (c *change) commit(ctx context.Context, env *cmdutil.Env, dryRun bool) erro
 	result, status := policyChange{Cluster: c.current.Name, Revision: c.current.Value.GetRevision(), Diff: c.diff}, "not applied (dry run)"
 	if !dryRun {
 		request := &holdfastv1.SetPolicyRequest{Policy: c.desired, Rollback: c.rollback, ExpectedRevision: new(result.Revision)}
-		res, err := cmdutil.Invoke(ctx, c.current.Env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.SetPolicyResponse, error) {
-			return n.Auth().SetPolicy(ctx, request)
-		})
+		res, err := cmdutil.Invoke(ctx, c.current.Env, true, (*cmdutil.Node).SetPolicy, request)
 		if apierror.Detail(err).GetField() == "expected_revision" {
 			return errPolicyChanged
 		}
@@ -216,7 +214,7 @@ func findLosses(ctx context.Context, env *cmdutil.Env, current, desired *holdfas
 	if len(losses) == 0 {
 		return nil, nil
 	}
-	me, err := cmdutil.Invoke(ctx, env, true, whoAmI)
+	me, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).WhoAmI, &holdfastv1.WhoAmIRequest{})
 	if err != nil {
 		return nil, err
 	}

@@ -24,7 +24,7 @@ const maxWarnedNamespaces = 10
 
 // fetchDirectory returns nil if the caller may not read the directory.
 func fetchDirectory(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetDirectoryResponse, error) {
-	directory, err := cmdutil.Invoke(ctx, env, true, cmdutil.GetDirectory)
+	directory, err := env.FetchDirectory(ctx)
 	if cmdutil.IsDenied(err) {
 		err = nil
 	}

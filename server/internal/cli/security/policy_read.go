@@ -24,9 +24,7 @@ func readPolicies(ctx context.Context, env *cmdutil.Env) (*cmdutil.Deployment, [
 		return nil, nil, err
 	}
 	policies, err := cmdutil.ReadEach(d, func(c cmdutil.Cluster) (*holdfastv1.GetPolicyResponse, error) {
-		return cmdutil.Invoke(ctx, c.Env, true, func(ctx context.Context, n *cmdutil.Node) (*holdfastv1.GetPolicyResponse, error) {
-			return n.Auth().GetPolicy(ctx, &holdfastv1.GetPolicyRequest{})
-		})
+		return cmdutil.Invoke(ctx, c.Env, true, (*cmdutil.Node).GetPolicy, &holdfastv1.GetPolicyRequest{})
 	})
 	return d, policies, err
 }

@@ -15,8 +15,21 @@ import (
 // RetryNoticeDelay is how long a command retries before it prints a notice to stderr.
 const RetryNoticeDelay = 2 * time.Second
 
+// Method is an RPC, such as (*Node).GetLock.
+type Method[Req, Res any] = func(*Node, context.Context, Req) (Res, error)
+
+// Bind returns a function that sends request to a node.
+func Bind[Req, Res any](method Method[Req, Res], request Req) func(context.Context, *Node) (Res, error) {
+	return func(ctx context.Context, n *Node) (Res, error) { return method(n, ctx, request) }
+}
+
 // Invoke makes one RPC, retrying until --timeout elapses or the user interrupts it.
-func Invoke[Res any](ctx context.Context, env *Env, idempotent bool, do func(context.Context, *Node) (Res, error)) (Res, error) {
+func Invoke[Req, Res any](ctx context.Context, env *Env, idempotent bool, method Method[Req, Res], request Req) (Res, error) {
+	return InvokeFunc(ctx, env, idempotent, Bind(method, request))
+}
+
+// InvokeFunc is like Invoke, but calls do for each attempt.
+func InvokeFunc[Res any](ctx context.Context, env *Env, idempotent bool, do func(context.Context, *Node) (Res, error)) (Res, error) {
 	ctx, stop := CancelOnInterrupt(ctx)
 	defer stop()
 	return CallWithin(ctx, env, env.Timeout, holdfast.CallOptions{Idempotent: idempotent}, do)
@@ -52,7 +65,7 @@ func Call[Res any](ctx context.Context, env *Env, opts holdfast.CallOptions, do 
 		return zero, err
 	}
 	return holdfast.Call(ctx, c, opts, func(ctx context.Context, n holdfast.Node) (Res, error) {
-		res, err := do(ctx, &Node{n})
+		res, err := do(ctx, newNode(n))
 		if home := RedirectOf(err); len(home.GetEndpoints()) > 0 {
 			env.home.Store(home)
 		}

@@ -113,7 +113,7 @@ func (env *Env) Nodes() ([]*Node, error) {
 	}
 	var nodes []*Node
 	for _, n := range c.Nodes() {
-		nodes = append(nodes, &Node{n})
+		nodes = append(nodes, newNode(n))
 	}
 	return nodes, nil
 }

@@ -50,21 +50,17 @@ func (env *Env) Deployment(ctx context.Context) (*Deployment, error) {
 		return d, nil
 	}
 	// Any caller may ask these two questions, so neither leaves a denial in the audit log.
-	namespaces, err := Invoke(ctx, env, true, func(ctx context.Context, n *Node) (*holdfastv1.ListNamespacesResponse, error) {
-		return n.Browse().ListNamespaces(ctx, &holdfastv1.ListNamespacesRequest{PageSize: 1, Stale: true})
-	})
+	namespaces, err := Invoke(ctx, env, true, (*Node).ListNamespaces, &holdfastv1.ListNamespacesRequest{PageSize: 1, Stale: true})
 	if !namespaces.GetSharded() {
 		return d, err
 	}
-	access, err := Invoke(ctx, env, true, func(ctx context.Context, n *Node) (*holdfastv1.CheckAccessResponse, error) {
-		return n.Auth().CheckAccess(ctx, &holdfastv1.CheckAccessRequest{Action: policy.Monitor.String()})
-	})
+	access, err := Invoke(ctx, env, true, (*Node).CheckAccess, &holdfastv1.CheckAccessRequest{Action: policy.Monitor.String()})
 	if !access.GetAllowed() {
 		d.Hidden = true
 		d.Remain("the other clusters: finding them requires the monitor action")
 		return d, err
 	}
-	if d.Directory, err = Invoke(ctx, env, true, GetDirectory); err != nil {
+	if d.Directory, err = env.FetchDirectory(ctx); err != nil {
 		return nil, err
 	}
 	d.Clusters[0].Name = d.Directory.GetCluster()
@@ -94,7 +90,7 @@ func (d *Deployment) readOriginal(ctx context.Context) {
 		var c Cluster
 		var original *holdfastv1.GetDirectoryResponse
 		if c, err = d.Clusters[0].Env.connect(listed); err == nil {
-			original, err = Invoke(ctx, c.Env, true, GetDirectory)
+			original, err = c.Env.FetchDirectory(ctx)
 		}
 		if err == nil {
 			d.Directory = original

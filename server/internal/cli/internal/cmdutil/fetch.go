@@ -17,10 +17,7 @@ func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksR
 		if limit > 0 {
 			request.PageSize = uint32(min(limit-count, PageSize))
 		}
-		page, err := Invoke(ctx, env, true,
-			func(ctx context.Context, n *Node) (*holdfastv1.ListLocksResponse, error) {
-				return n.Locks().ListLocks(ctx, request)
-			})
+		page, err := Invoke(ctx, env, true, (*Node).ListLocks, request)
 		if err == nil {
 			err = visit(page)
 		}
@@ -48,18 +45,10 @@ func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksReq
 	return all, err
 }
 
-// GetDirectory is the RPC that reads the directory of a sharded deployment, in the form that Invoke takes.
-func GetDirectory(ctx context.Context, n *Node) (*holdfastv1.GetDirectoryResponse, error) {
-	return n.Shards().GetDirectory(ctx, &holdfastv1.GetDirectoryRequest{})
-}
-
 // EachSessionPage is like EachLockPage for sessions.
 func (env *Env) EachSessionPage(ctx context.Context, request *holdfastv1.ListSessionsRequest, visit func(*holdfastv1.ListSessionsResponse) error) (*holdfastv1.ListSessionsResponse, error) {
 	for {
-		page, err := Invoke(ctx, env, true,
-			func(ctx context.Context, n *Node) (*holdfastv1.ListSessionsResponse, error) {
-				return n.Sessions().ListSessions(ctx, request)
-			})
+		page, err := Invoke(ctx, env, true, (*Node).ListSessions, request)
 		if err == nil {
 			err = visit(page)
 		}
@@ -91,9 +80,7 @@ func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessi
 func (env *Env) FetchNamespaces(ctx context.Context, stale bool) (*holdfastv1.ListNamespacesResponse, error) {
 	var all []*holdfastv1.NamespaceInfo
 	for request := (&holdfastv1.ListNamespacesRequest{PageSize: PageSize, Stale: stale}); ; {
-		page, err := Invoke(ctx, env, true, func(ctx context.Context, n *Node) (*holdfastv1.ListNamespacesResponse, error) {
-			return n.Browse().ListNamespaces(ctx, request)
-		})
+		page, err := Invoke(ctx, env, true, (*Node).ListNamespaces, request)
 		if err != nil {
 			return nil, err
 		}
@@ -103,4 +90,9 @@ func (env *Env) FetchNamespaces(ctx context.Context, stale bool) (*holdfastv1.Li
 			return page, nil
 		}
 	}
+}
+
+// FetchDirectory reads the directory of a sharded deployment, or a member cluster's copy of it.
+func (env *Env) FetchDirectory(ctx context.Context) (*holdfastv1.GetDirectoryResponse, error) {
+	return Invoke(ctx, env, true, (*Node).GetDirectory, &holdfastv1.GetDirectoryRequest{})
 }

@@ -35,7 +35,7 @@ func (env *Env) AllNamespaces(ctx context.Context, stale bool) (all Namespaces, 
 	if !local.GetSharded() {
 		return all, err
 	}
-	directory, err := Invoke(ctx, env, true, GetDirectory)
+	directory, err := env.FetchDirectory(ctx)
 	switch {
 	case IsDenied(err):
 		all.Incomplete = exit.Errorf(exit.Denied, "use --namespace instead", "--all-namespaces requires the monitor action, to find other clusters")

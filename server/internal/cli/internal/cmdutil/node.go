@@ -11,8 +11,39 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 )
 
-// Node provides the generated API clients for one endpoint.
-type Node struct{ holdfast.Node }
+// Node is one endpoint, with a method for each RPC of the API.
+type Node struct {
+	holdfast.Node
+	holdfastv1connect.AdminServiceClient
+	holdfastv1connect.AuditServiceClient
+	holdfastv1connect.AuthServiceClient
+	holdfastv1connect.BackupServiceClient
+	holdfastv1connect.BrowseServiceClient
+	holdfastv1connect.ClusterServiceClient
+	holdfastv1connect.EncryptionServiceClient
+	holdfastv1connect.HistoryServiceClient
+	holdfastv1connect.LockServiceClient
+	holdfastv1connect.NamespaceServiceClient
+	holdfastv1connect.SessionServiceClient
+	holdfastv1connect.StatsServiceClient
+}
+
+func newNode(endpoint holdfast.Node) *Node {
+	n := &Node{Node: endpoint}
+	n.AdminServiceClient = holdfastv1connect.NewAdminServiceClient(n, n.URL())
+	n.AuditServiceClient = holdfastv1connect.NewAuditServiceClient(n, n.URL())
+	n.AuthServiceClient = holdfastv1connect.NewAuthServiceClient(n, n.URL())
+	n.BackupServiceClient = holdfastv1connect.NewBackupServiceClient(n, n.URL())
+	n.BrowseServiceClient = holdfastv1connect.NewBrowseServiceClient(n, n.URL())
+	n.ClusterServiceClient = holdfastv1connect.NewClusterServiceClient(n, n.URL())
+	n.EncryptionServiceClient = holdfastv1connect.NewEncryptionServiceClient(n, n.URL())
+	n.HistoryServiceClient = holdfastv1connect.NewHistoryServiceClient(n, n.URL())
+	n.LockServiceClient = holdfastv1connect.NewLockServiceClient(n, n.URL())
+	n.NamespaceServiceClient = holdfastv1connect.NewNamespaceServiceClient(n, n.URL())
+	n.SessionServiceClient = holdfastv1connect.NewSessionServiceClient(n, n.URL())
+	n.StatsServiceClient = holdfastv1connect.NewStatsServiceClient(n, n.URL())
+	return n
+}
 
 // Do adds the trace of the environment to a request, and explains a port that requires TLS.
 func (n *Node) Do(req *http.Request) (*http.Response, error) {
@@ -24,54 +55,4 @@ func (n *Node) Do(req *http.Request) (*http.Response, error) {
 			exit.Usagef("use https://"+req.URL.Host+" as the endpoint", "%s requires TLS", req.URL.Host))
 	}
 	return resp, err
-}
-
-// The following methods return the clients of the services.
-
-func (n *Node) Locks() holdfastv1connect.LockServiceClient {
-	return holdfastv1connect.NewLockServiceClient(n, n.URL())
-}
-
-func (n *Node) Sessions() holdfastv1connect.SessionServiceClient {
-	return holdfastv1connect.NewSessionServiceClient(n, n.URL())
-}
-
-func (n *Node) Stats() holdfastv1connect.StatsServiceClient {
-	return holdfastv1connect.NewStatsServiceClient(n, n.URL())
-}
-
-func (n *Node) Cluster() holdfastv1connect.ClusterServiceClient {
-	return holdfastv1connect.NewClusterServiceClient(n, n.URL())
-}
-
-func (n *Node) Keys() holdfastv1connect.EncryptionServiceClient {
-	return holdfastv1connect.NewEncryptionServiceClient(n, n.URL())
-}
-
-func (n *Node) Admin() holdfastv1connect.AdminServiceClient {
-	return holdfastv1connect.NewAdminServiceClient(n, n.URL())
-}
-
-func (n *Node) Browse() holdfastv1connect.BrowseServiceClient {
-	return holdfastv1connect.NewBrowseServiceClient(n, n.URL())
-}
-
-func (n *Node) History() holdfastv1connect.HistoryServiceClient {
-	return holdfastv1connect.NewHistoryServiceClient(n, n.URL())
-}
-
-func (n *Node) Audit() holdfastv1connect.AuditServiceClient {
-	return holdfastv1connect.NewAuditServiceClient(n, n.URL())
-}
-
-func (n *Node) Auth() holdfastv1connect.AuthServiceClient {
-	return holdfastv1connect.NewAuthServiceClient(n, n.URL())
-}
-
-func (n *Node) Shards() holdfastv1connect.NamespaceServiceClient {
-	return holdfastv1connect.NewNamespaceServiceClient(n, n.URL())
-}
-
-func (n *Node) Backups() holdfastv1connect.BackupServiceClient {
-	return holdfastv1connect.NewBackupServiceClient(n, n.URL())
 }
