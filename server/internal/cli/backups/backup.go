@@ -31,7 +31,7 @@ const backupIdleTimeout = 2 * time.Minute
 const statusTimeout = 3 * time.Second
 
 func newBackupCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use: "backup", Short: "Save, check and restore backups",
 		Long: `Save, check and restore backups. Only 'save' needs a running cluster.
 
@@ -44,11 +44,8 @@ A location is either one backup file, or a store with the base backups and log a
 An s3:// URL accepts ?region=REGION, and &endpoint=URL for other S3 servers. Google Cloud Storage
 is gs://BUCKET/PREFIX, and Azure is azblob://CONTAINER/PREFIX?storage_account=NAME. Credentials come
 from the cloud's usual environment variables, files and roles. See docs/guides/backup.md.`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newBackupSaveCommand(env), newBackupListCommand(env), newBackupInspectCommand(env),
+	}, newBackupSaveCommand(env), newBackupListCommand(env), newBackupInspectCommand(env),
 		newBackupVerifyCommand(env), newBackupRestoreCommand(env))
-	return cmd
 }
 
 // withNode is like withRepository for a command with --config. The location defaults to the node's backup.url.

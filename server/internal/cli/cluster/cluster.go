@@ -15,13 +15,12 @@ import (
 )
 
 func newClusterCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	cmd := cmdutil.Group(&cobra.Command{
 		Use:   "cluster",
 		Short: "Inspect and manage the cluster",
 		Example: `  holdfast cluster status
   holdfast cluster transfer`,
-	}
-	cmdutil.HelpOnly(cmd)
+	})
 	cmd.AddCommand(newEndGraceCommand(env))
 	cmd.AddCommand(newReadmitCommand(env))
 	cmd.AddCommand(newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env), newRemoveCommand(env), &cobra.Command{

@@ -15,7 +15,7 @@ import (
 )
 
 func newNamespaceCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "namespace",
 		Short: "Place namespaces in clusters",
 		Long: `Spread namespaces over several clusters. One of them, the directory cluster, records the
@@ -24,11 +24,8 @@ home of each namespace, and clients are redirected there. A single cluster needs
 		Example: `  holdfast namespace create billing --cluster west
   holdfast namespace list
   holdfast namespace move billing --to east`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newNamespaceCreateCommand(env), newNamespaceListCommand(env), newNamespaceMoveCommand(env),
+	}, newNamespaceCreateCommand(env), newNamespaceListCommand(env), newNamespaceMoveCommand(env),
 		newForgetClusterCommand(env), newForceReconcileCommand(env))
-	return cmd
 }
 
 func newNamespaceListCommand(env *cmdutil.Env) *cobra.Command {

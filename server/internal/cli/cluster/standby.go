@@ -23,13 +23,10 @@ const promotionCredentials = "without the primary's quorum, use the admin token 
 	"or another member of system:admins; API tokens and roles cannot be confirmed"
 
 func newStandbyCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use: "standby", Short: "Promote the standby replicas in another region",
 		Example: `  holdfast standby promote --dry-run`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newPromoteCommand(env))
-	return cmd
+	}, newPromoteCommand(env))
 }
 
 func newPromoteCommand(env *cmdutil.Env) *cobra.Command {

@@ -20,7 +20,7 @@ import (
 func newRevokeCommand(env *cmdutil.Env) *cobra.Command {
 	var reason string
 	var dryRun bool
-	cmd := &cobra.Command{
+	cmd := cmdutil.Group(&cobra.Command{
 		Use:   "revoke",
 		Short: "Forcibly end grants or sessions",
 		Long: `Forcibly end another client's grant or session. The lock passes to the next waiter
@@ -32,8 +32,7 @@ command lists them and exits with 1.`,
 		Example: `  holdfast revoke lock nightly-report --reason "stuck since noon"
   holdfast revoke grant 1799049600250035-7301948265530412877
   holdfast revoke session 7301948265530412877`,
-	}
-	cmdutil.HelpOnly(cmd)
+	})
 	cmd.PersistentFlags().StringVar(&reason, "reason", "", "explanation sent to the holder")
 	cmd.AddCommand(&cobra.Command{
 		Use: "grant GRANT", Short: "Revoke a grant by the reference that 'get' shows", Args: cobra.ExactArgs(1),

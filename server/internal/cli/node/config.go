@@ -24,10 +24,7 @@ import (
 )
 
 func newConfigCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "config", Short: "Work with a node's configuration"}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newConfigCheckCommand(env))
-	return cmd
+	return cmdutil.Group(&cobra.Command{Use: "config", Short: "Work with a node's configuration"}, newConfigCheckCommand(env))
 }
 
 func newConfigCheckCommand(env *cmdutil.Env) *cobra.Command {

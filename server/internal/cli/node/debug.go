@@ -19,8 +19,7 @@ import (
 )
 
 func newDebugCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "debug", Short: "Inspect a node's data directory"}
-	cmdutil.HelpOnly(cmd)
+	cmd := cmdutil.Group(&cobra.Command{Use: "debug", Short: "Inspect a node's data directory"})
 	var from uint64
 	key := encryption.KeySource{OpenKMS: awskms.Open}
 	dump := &cobra.Command{

@@ -24,17 +24,14 @@ const (
 )
 
 func newAuditCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "audit",
 		Short: "Read and verify the audit log",
 		Long: `Every node with authentication records administrative actions, denied requests, and
 operations on the locks that the policy selects. See docs/guides/audit.md.`,
 		Example: `  holdfast audit list
   holdfast audit verify /var/lib/holdfast/audit --public-key audit.pub`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newAuditListCommand(env), newAuditCheckpointCommand(env), newAuditVerifyCommand(env), newAuditExportCommand(env))
-	return cmd
+	}, newAuditListCommand(env), newAuditCheckpointCommand(env), newAuditVerifyCommand(env), newAuditExportCommand(env))
 }
 
 func newAuditListCommand(env *cmdutil.Env) *cobra.Command {

@@ -24,16 +24,13 @@ import (
 )
 
 func newAuthCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "auth",
 		Short: "Inspect your access and manage API tokens",
 		Example: `  holdfast auth whoami
   holdfast auth can-i lock invoices/42
   holdfast auth token create billing`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newWhoAmICommand(env), newCanICommand(env), newTokenCommand(env), newGenerateAdminTokenCommand(env))
-	return cmd
+	}, newWhoAmICommand(env), newCanICommand(env), newTokenCommand(env), newGenerateAdminTokenCommand(env))
 }
 
 func newWhoAmICommand(env *cmdutil.Env) *cobra.Command {

@@ -21,15 +21,14 @@ import (
 )
 
 func newTokenCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	cmd := cmdutil.Group(&cobra.Command{
 		Use:   "token",
 		Short: "Create, list and revoke API tokens",
 		Long: `Create, list and revoke API tokens. In a sharded deployment, these commands cover all
 clusters. A token that is created with --local in a member works only there.`,
 		Example: `  holdfast auth token create billing --ttl 30d
   holdfast auth token list`,
-	}
-	cmdutil.HelpOnly(cmd)
+	})
 	cmd.AddCommand(newTokenCreateCommand(env), newTokenRevokeCommand(env), &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},

@@ -16,7 +16,7 @@ import (
 )
 
 func newCertCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "cert",
 		Short: "Create, renew and inspect TLS certificates",
 		Long: `Create a certificate authority (CA), and issue node and client certificates. These
@@ -25,11 +25,8 @@ directory with ca.crt, tls.crt and tls.key.`,
 		Example: `  holdfast cert ca
   holdfast cert node n1 --host 10.0.0.1
   holdfast cert client billing`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newCertCACommand(env), newCertNodeCommand(env), newCertClientCommand(env),
+	}, newCertCACommand(env), newCertNodeCommand(env), newCertClientCommand(env),
 		newCertRenewCommand(env), newCertInspectCommand(env))
-	return cmd
 }
 
 // caFlags holds the flags of the commands that sign a certificate.

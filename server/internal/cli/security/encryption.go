@@ -21,10 +21,8 @@ import (
 const rotationPollInterval = 250 * time.Millisecond
 
 func newEncryptionCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "encryption", Short: "Manage the keys for encryption at rest"}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newKeygenCommand(env), newEncryptionStatusCommand(env), newRotateCommand(env))
-	return cmd
+	return cmdutil.Group(&cobra.Command{Use: "encryption", Short: "Manage the keys for encryption at rest"},
+		newKeygenCommand(env), newEncryptionStatusCommand(env), newRotateCommand(env))
 }
 
 func newKeygenCommand(env *cmdutil.Env) *cobra.Command {

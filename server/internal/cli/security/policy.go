@@ -15,7 +15,7 @@ import (
 )
 
 func newPolicyCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "policy",
 		Short: "Manage roles, quotas, audit rules and lock policies",
 		Long: `The policy is one replicated document, written in YAML or JSON:
@@ -36,10 +36,7 @@ To change one entry, use 'holdfast role' or 'holdfast quota'.`,
 		Example: `  holdfast policy get > policy.yaml
   holdfast policy apply -f policy.yaml
   holdfast policy rollback`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newPolicyApplyCommand(env), newPolicyGetCommand(env), newPolicyCheckCommand(env), newPolicyRollbackCommand(env))
-	return cmd
+	}, newPolicyApplyCommand(env), newPolicyGetCommand(env), newPolicyCheckCommand(env), newPolicyRollbackCommand(env))
 }
 
 func newPolicyGetCommand(env *cmdutil.Env) *cobra.Command {

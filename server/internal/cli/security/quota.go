@@ -13,7 +13,7 @@ import (
 )
 
 func newQuotaCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "quota",
 		Short: "Show or change one quota of the policy",
 		Long: `A quota limits a namespace or a principal. The name '*' stands for each one that has no quota
@@ -24,10 +24,7 @@ In a sharded deployment, the quota of a namespace is in the cluster that serves 
 cluster gets the other quotas, and enforces them separately.`,
 		Example: `  holdfast quota set namespace crawler --rate 500 --max-sessions 100
   holdfast quota get principal token:billing`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newQuotaGetCommand(env), newQuotaSetCommand(env), newQuotaDeleteCommand(env))
-	return cmd
+	}, newQuotaGetCommand(env), newQuotaSetCommand(env), newQuotaDeleteCommand(env))
 }
 
 // parseQuotaScope returns a quota without limits for the arguments KIND NAME.

@@ -13,7 +13,7 @@ import (
 )
 
 func newRoleCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := &cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "role",
 		Short: "Show or change one role of the policy",
 		Long: `These commands leave the rest of the policy as it is, even if someone else changes it at
@@ -23,10 +23,7 @@ In a sharded deployment, they cover all clusters, each of which gets the rules t
 it. If that is not possible, they list what remains and exit with 1.`,
 		Example: `  holdfast role set billing --subject token:billing --rule lock:default:invoices
   holdfast role get billing`,
-	}
-	cmdutil.HelpOnly(cmd)
-	cmd.AddCommand(newRoleGetCommand(env), newRoleSetCommand(env), newRoleDeleteCommand(env))
-	return cmd
+	}, newRoleGetCommand(env), newRoleSetCommand(env), newRoleDeleteCommand(env))
 }
 
 func findRole(d *policy.Document, name string) (int, error) {

@@ -49,11 +49,13 @@ func AddStaleFlag(cmd *cobra.Command, stale *bool) {
 	cmd.Flags().BoolVar(stale, "stale", false, "read the node's local state, which may be out of date")
 }
 
-// HelpOnly makes a parent command print its help and reject unknown subcommands. By default, cobra
+// Group makes cmd a parent command that prints its help and rejects unknown subcommands. By default, cobra
 // would exit with 0 for an unknown subcommand.
-func HelpOnly(cmd *cobra.Command) {
+func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.NoArgs
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+	cmd.AddCommand(subcommands...)
+	return cmd
 }
 
 // AddAllNamespacesFlag adds --all-namespaces.
