@@ -8,17 +8,13 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
 // watchClock reads the clock every second until ctx is done, so that a step settles even on an idle node.
 func (s *Server) watchClock(ctx context.Context) {
-	for stepped := false; ; {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return
-		}
+	for stepped := false; sleep.For(ctx, time.Second); {
 		err := s.clock.Read().Err()
 		if err != nil && !stepped {
 			s.log.Warn("the clock has stepped; it is believed after an hour or a restart", "error", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const continuityInterval = 100 * time.Millisecond
@@ -47,9 +48,7 @@ func (s *sharding) watchContinuity(ctx context.Context) {
 			interval = continuityInterval
 			s.continuity.Observe(s.server.members.Continuity())
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval) {
 			return
 		}
 	}

@@ -42,6 +42,7 @@ var layers = []string{
 	"internal/input",
 	"internal/age",
 	"internal/wallclock",
+	"internal/sleep",
 	"internal/fsutil",
 	"internal/failpoint",
 	"internal/poll",

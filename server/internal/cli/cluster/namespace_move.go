@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // A move is polled often at first, because that of an idle namespace takes only a few commits.
@@ -131,10 +132,8 @@ func followMove(ctx context.Context, env *cmdutil.Env, entry *holdfastv1.Directo
 	defer stop()
 	var shown string
 	for interval := minMovePollInterval; isMoving(entry); interval = min(2*interval, maxMovePollInterval) {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval) {
 			return nil, ctx.Err()
-		case <-time.After(interval):
 		}
 		directory, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.Bind((*cmdutil.Node).GetDirectory, &holdfastv1.GetDirectoryRequest{}))
 		if err != nil {

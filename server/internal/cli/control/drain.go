@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -140,8 +141,8 @@ func (d *drain) verify(ctx context.Context, listed *holdfastv1.ListLocksResponse
 		if free || !wait {
 			return nil
 		}
-		if err := waitToRecheck(ctx); err != nil {
-			return err
+		if !sleep.For(ctx, recheckInterval) {
+			return ctx.Err()
 		}
 		listed, err = d.list(ctx)
 		if err != nil {

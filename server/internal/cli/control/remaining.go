@@ -100,15 +100,6 @@ func (r *remaining) err(summary string) error {
 	return &exit.Error{Code: exit.Failed, Multiline: true, Message: message, Hint: strings.Join(r.hints, "; ")}
 }
 
-func waitToRecheck(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(recheckInterval):
-		return nil
-	}
-}
-
 func getLock(ctx context.Context, env *cmdutil.Env, name string) (*holdfastv1.GetLockResponse, error) {
 	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace})
 }

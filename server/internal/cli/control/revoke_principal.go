@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 func newRevokePrincipalCommand(env *cmdutil.Env, reason *string) *cobra.Command {
@@ -166,8 +167,8 @@ func addRemainsOf(ctx context.Context, env *cmdutil.Env, left *remaining, princi
 			left.addUnlistedTombstones(listed.GetLocks(), " in namespace "+namespace)
 			return nil
 		}
-		if err := waitToRecheck(ctx); err != nil {
-			return err
+		if !sleep.For(ctx, recheckInterval) {
+			return ctx.Err()
 		}
 	}
 }

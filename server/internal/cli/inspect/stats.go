@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const minTopInterval = 100 * time.Millisecond
@@ -138,10 +139,8 @@ func runTop(ctx context.Context, env *cmdutil.Env, request *holdfastv1.GetStatsR
 		default:
 			fmt.Fprintf(env.Stderr, "%s cannot refresh: %s\n", time.Now().Format(time.TimeOnly), output.Printable(err.Error()))
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval) {
 			return ctx.Err()
-		case <-time.After(interval):
 		}
 	}
 }

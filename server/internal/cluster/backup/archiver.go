@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // archiver copies the log to the store. Only one goroutine uses it at a time.
@@ -50,7 +51,7 @@ func (a *archiver) resume(ctx context.Context) error {
 
 func (a *archiver) run(ctx context.Context) {
 	node := a.config.Source.Node
-	for wait := time.Duration(0); sleep(ctx, wait); {
+	for wait := time.Duration(0); sleep.For(ctx, wait); {
 		start, applied := time.Now(), node.AppliedIndex()
 		progressed, err := a.step(ctx)
 		a.record(ctx, opArchive, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // The store remembers what reverted disks have forgotten: how far the log went, and which epochs have run
@@ -107,7 +108,7 @@ func Witness(url string, openBucket store.OpenBucket) rollback.Witness {
 		})
 		if evidence.Kind == rollback.Diverged {
 			// Its cluster may be running, and not have seen a rehearsal yet. Its leader then cancels ctx.
-			sleep(ctx, leaderWait)
+			sleep.For(ctx, leaderWait)
 			if errors.Is(ctx.Err(), context.Canceled) {
 				return rollback.Evidence{}, ctx.Err()
 			}

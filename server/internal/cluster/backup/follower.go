@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // Every node keeps the entries that the archive lacks, and uploads them if the leader does not (HF-24.5). That
@@ -26,7 +27,7 @@ func (s *Scheduler) follow(ctx context.Context) {
 	var overdue uint64    // applied index at the previous round
 	var started time.Time // of the previous round
 	var took time.Duration
-	for ok := true; ok; ok = sleep(ctx, cmp.Or(s.config.ArchiveInterval, watchInterval)) {
+	for ok := true; ok; ok = sleep.For(ctx, cmp.Or(s.config.ArchiveInterval, watchInterval)) {
 		urgent := s.seenBase.Load() == 0 || s.config.Source.Node.RetiringKeys()
 		if !urgent && time.Since(started) < max(followerIntervals*s.config.ArchiveInterval, min(listingShare*took, checkInterval)) {
 			continue

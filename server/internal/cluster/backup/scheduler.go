@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -120,15 +121,6 @@ func (s *Scheduler) KeysRotated() {
 
 func (s *Scheduler) requestBase() { s.update(func(st *schedulerState) { st.baseWanted = true }) }
 
-// sleep reports whether d elapsed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // Run returns once ctx has ended and no call to the store is in flight.
 func (s *Scheduler) Run(ctx context.Context) {
 	s.turn <- struct{}{}
@@ -151,7 +143,7 @@ func (s *Scheduler) while(ctx context.Context, leading bool, run func(context.Co
 	var wg sync.WaitGroup
 	wg.Go(func() { run(ctx) })
 	for ctx.Err() == nil && s.config.IsLeader() == leading {
-		sleep(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 	cancel()
 	wg.Wait()
@@ -162,7 +154,7 @@ func (s *Scheduler) holdLog(ctx context.Context) {
 	node := s.config.Source.Node
 	var held uint64
 	var since time.Time
-	for ok := s.config.ArchiveInterval > 0; ok; ok = sleep(ctx, pollInterval) {
+	for ok := s.config.ArchiveInterval > 0; ok; ok = sleep.For(ctx, pollInterval) {
 		if from := s.holdFrom.Load(); from != held || from >= node.AppliedIndex() {
 			held, since = from, time.Now()
 		}
@@ -195,7 +187,7 @@ func (s *Scheduler) retry(ctx context.Context, op operation, limit time.Duration
 	for backoff := initialBackoff; ; backoff = min(2*backoff, limit) {
 		err := do(ctx)
 		s.record(ctx, op, err)
-		if err == nil || !sleep(ctx, backoff) {
+		if err == nil || !sleep.For(ctx, backoff) {
 			return err == nil
 		}
 	}
@@ -222,7 +214,7 @@ func (s *Scheduler) runBases(ctx context.Context) {
 	s.ledger = nil // other leaders may have added to it
 	checked, watched := time.Now(), time.Now()
 	var retained time.Time
-	for ok := true; ok; ok = sleep(ctx, pollInterval) {
+	for ok := true; ok; ok = sleep.For(ctx, pollInterval) {
 		if time.Since(checked) >= checkInterval {
 			s.record(ctx, opList, s.checkStore(ctx))
 			checked = time.Now()

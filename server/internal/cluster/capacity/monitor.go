@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // Fractions of the memory limit at which the flag is set and cleared. The gap prevents flapping.
@@ -54,12 +55,7 @@ type Config struct {
 // a follower tracks what it will need as the leader.
 func Run(ctx context.Context, config Config) {
 	w := monitor{Config: config}
-	for interval := CheckInterval; ; {
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-			return
-		}
+	for interval := CheckInterval; sleep.For(ctx, interval); {
 		interval = CheckInterval
 		if w.check(ctx) {
 			interval = fullCheckInterval

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/view"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -56,17 +57,12 @@ func StatDisk(path string) (size, available uint64, err error) {
 // Run samples the usage until ctx is done. Only this goroutine waits if a disk hangs.
 func (d *Doctor) Run(ctx context.Context) {
 	s := sampler{Config: d.config, start: time.Now(), resources: map[string]*trend{}}
-	for {
+	sleep.Repeat(ctx, sampleInterval, func() {
 		next := s.take(time.Now())
 		next.quotas = s.takeQuotas(next.at)
 		next.overloaded = d.config.Cluster().Load().Overloaded > maxOverloaded
 		d.sample.Store(next)
-		select {
-		case <-time.After(sampleInterval):
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // sampler holds the state of Run.

@@ -5,12 +5,12 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // Member addresses are stored in the Raft configuration, which only a leader can change. If a
@@ -56,7 +56,7 @@ func (m *Manager) memberAddresses() (addrs []string) {
 
 // searchMembers periodically looks for unreachable members at other addresses.
 func (m *Manager) searchMembers(ctx context.Context) {
-	for {
+	sleep.Repeat(ctx, pollInterval, func() {
 		var wg sync.WaitGroup
 		for _, candidate := range m.searchAddresses() {
 			wg.Go(func() {
@@ -66,12 +66,7 @@ func (m *Manager) searchMembers(ctx context.Context) {
 			})
 		}
 		wg.Wait()
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // searchAddresses returns the addresses at which an unreachable member might be found: those in

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const autopilotInterval = 100 * time.Millisecond
@@ -66,7 +67,7 @@ func (m *Manager) Collector() prometheus.Collector { return m.changes.counter }
 
 // runAutopilot promotes, demotes and removes members whenever this node is the leader.
 func (m *Manager) runAutopilot(ctx context.Context) {
-	for sleep(ctx, autopilotInterval) {
+	for sleep.For(ctx, autopilotInterval) {
 		if m.config.IsLeader() {
 			m.runAutopilotTerm(ctx, m.node.Term())
 		}
@@ -76,7 +77,7 @@ func (m *Manager) runAutopilot(ctx context.Context) {
 func (m *Manager) runAutopilotTerm(ctx context.Context, term uint64) {
 	defer m.changes.settled.Store(new([]string))
 	pilot := autopilot.New(m.config.Autopilot)
-	for delay := time.Duration(0); sleep(ctx, delay) && m.config.IsLeader() && m.node.Term() == term; {
+	for delay := time.Duration(0); sleep.For(ctx, delay) && m.config.IsLeader() && m.node.Term() == term; {
 		var plan autopilot.Plan
 		err := m.changes.exclusively(ctx, func() error {
 			observed := m.observeMembers()

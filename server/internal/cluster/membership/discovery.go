@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // A node without state finds its cluster by discovery (HF-10.9). In each round, it calls
@@ -138,9 +139,7 @@ func (d *Discovery) Run(ctx context.Context) error {
 			logged = err.Error()
 			d.config.Logger.Warn("waiting for a cluster", "reason", err)
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, interval) {
 			return &JoinError{err}
 		}
 	}

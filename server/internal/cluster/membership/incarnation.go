@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // The peer handshake compares incarnations, so a node from before a recovery cannot affect the new
@@ -36,12 +36,7 @@ func (m *Manager) checkNotSuperseded(ctx context.Context, fatal <-chan error) er
 // A promoted standby keeps dialing while it has its old flags. Config.Join then lists the old primary,
 // whose nodes must not bootstrap if they return without their data; see bootstrapGuard.
 func (m *Manager) watchIncarnations(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return
-		}
+	for sleep.For(ctx, pollInterval) {
 		if address := m.node.Rollback().CopyAt(); address != "" {
 			m.config.OnFatal(m.cloneError(address))
 		}

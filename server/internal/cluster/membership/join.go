@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // A node joins a cluster in three steps, and resumes at the right step after a restart:
@@ -71,9 +71,7 @@ func (m *Manager) joinLoop(ctx context.Context) {
 		default:
 			backoff = initialJoinBackoff
 		}
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+		if !sleep.For(ctx, backoff) {
 			return
 		}
 	}
@@ -159,12 +157,7 @@ func (m *Manager) findLeader(ctx context.Context) (string, error) {
 // watchRemoval stops a node that was removed while it was offline. The leader no longer contacts
 // such a node, so a node that has no leader asks whether it is still a member.
 func (m *Manager) watchRemoval(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return
-		}
+	for sleep.For(ctx, pollInterval) {
 		if m.node.Leaderless() < pollInterval || !m.node.Added() {
 			continue
 		}

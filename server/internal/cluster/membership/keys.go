@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // With TLS, the leader records each member's key in the lock table, so that any later leader can revoke it even if the
@@ -29,7 +30,7 @@ const (
 // enforceKeys adopts each change of the committed list.
 func (m *Manager) enforceKeys(ctx context.Context) {
 	var adopted, revision uint64
-	for interval := adoptInterval; sleep(ctx, interval); {
+	for interval := adoptInterval; sleep.For(ctx, interval); {
 		m.node.View(func(t *locktable.Table) { revision = t.DirectoryRevision() })
 		if revision == adopted {
 			continue
@@ -46,7 +47,7 @@ func (m *Manager) enforceKeys(ctx context.Context) {
 // trackKeys keeps the list complete while this node leads.
 func (m *Manager) trackKeys(ctx context.Context) {
 	var lastCheck time.Time
-	for {
+	sleep.Repeat(ctx, pollInterval, func() {
 		if m.config.IsLeader() && (time.Since(lastCheck) >= keyCheckInterval || m.hasUnknownKey()) {
 			lastCheck = time.Now()
 			members, seen := m.memberIDs(), m.surveyKeys(ctx)
@@ -54,10 +55,7 @@ func (m *Manager) trackKeys(ctx context.Context) {
 				m.log.Debug("failed to record the members' keys", "error", err)
 			}
 		}
-		if !sleep(ctx, pollInterval) {
-			return
-		}
-	}
+	})
 }
 
 func (m *Manager) memberIDs() (ids []string) {

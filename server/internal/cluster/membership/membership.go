@@ -117,12 +117,3 @@ func (m *Manager) Start(ctx context.Context, wg *sync.WaitGroup) {
 		wg.Go(func() { m.findForeignNodes(ctx) })
 	}
 }
-
-// sleep waits for d. It returns false if ctx is done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // Two incarnations of a cluster would grant the same locks, so one of them stops when their nodes meet in a
@@ -174,7 +175,7 @@ func (r *Referee) AwaitOldCluster(ctx context.Context, config DiscoveryConfig, f
 			logged = reason.Error()
 			config.Logger.Warn("waiting to start the recovered cluster", "reason", reason)
 		}
-		sleep(ctx, initialJoinBackoff)
+		sleep.For(ctx, initialJoinBackoff)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // AwaitSpareVoter blocks until this node can stop without costing the cluster its quorum, or ctx is done
@@ -31,7 +32,7 @@ func (m *Manager) AwaitSpareVoter(ctx context.Context) {
 			logged = reason
 			m.log.Warn("waiting for a spare voter before shutting down", "reason", reason)
 		}
-		if !sleep(ctx, pollInterval/4+rand.N(pollInterval/2)) {
+		if !sleep.For(ctx, pollInterval/4+rand.N(pollInterval/2)) {
 			break
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -115,9 +116,7 @@ func Await(ctx context.Context, node StatusClient, started *holdfastv1.PromoteSt
 				return nil, fmt.Errorf("%s was %w: %s", started.GetNodeId(), ErrAbandoned, cmp.Or(candidate.GetPromotionError(), "its process was restarted"))
 			}
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pollInterval) {
 			return nil, ctx.Err()
 		}
 	}

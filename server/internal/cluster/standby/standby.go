@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const lagInterval = 250 * time.Millisecond
@@ -59,14 +60,7 @@ func New(config Config) *Standby {
 // Run measures the lag until ctx is done. It repeatedly reads the leader's applied index and waits until
 // this node reaches it. It uses only the local clock, and adds nothing to the log (HF-25.3).
 func (s *Standby) Run(ctx context.Context) {
-	for {
-		s.local.measureLag(ctx)
-		select {
-		case <-time.After(lagInterval):
-		case <-ctx.Done():
-			return
-		}
-	}
+	sleep.Repeat(ctx, lagInterval, func() { s.local.measureLag(ctx) })
 }
 
 // Status returns the lag and the progress of a promotion. It returns nil if s is nil.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -54,7 +55,7 @@ func run(ctx context.Context, services []service, options []holdfast.Option) err
 }
 
 func (s service) repeat(ctx context.Context, client *holdfast.Client) {
-	for pause := s.start; sleep(ctx, pause) == nil; pause = jitter(s.pause) {
+	for pause := s.start; sleep.For(ctx, pause); pause = jitter(s.pause) {
 		_ = s.job(ctx, client) // Timeouts, deadlocks, revocations and failovers are all part of the demo.
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
@@ -64,18 +65,13 @@ func (s service) repeat(ctx context.Context, client *holdfast.Client) {
 
 // work returns a critical section that takes about mean, unless the lock is lost.
 func work(mean time.Duration) func(context.Context, *holdfast.Handle) error {
-	return func(ctx context.Context, _ *holdfast.Handle) error { return sleep(ctx, jitter(mean)) }
+	return func(ctx context.Context, _ *holdfast.Handle) error {
+		sleep.For(ctx, jitter(mean))
+		return ctx.Err()
+	}
 }
 
 func jitter(mean time.Duration) time.Duration { return mean/2 + rand.N(mean) }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
-}
 
 // pick returns one of the values, and prefers the first ones.
 func pick(values ...string) string {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 // portStep is the distance between the client ports of consecutive nodes. A node with client port P
@@ -254,10 +255,8 @@ func removeOldMember(ctx context.Context, others []*Node, fresh *Node) error {
 		if err == nil {
 			break
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("remove previous member for %s: %w", fresh.Name, err)
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	return nil
@@ -288,10 +287,8 @@ func (c *Cluster) waitAllVoters(ctx context.Context) error {
 		if err == nil && status.GetHealthy() && len(voters(status)) >= len(c.Nodes) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("only %d of %d nodes are voters: %w", len(voters(status)), len(c.Nodes), ctx.Err())
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }
@@ -425,10 +422,8 @@ func (c *Cluster) supervise(ctx context.Context, n *Node, logf func(format strin
 			return fmt.Errorf("%s exited %d times in a row (%s); last log lines:\n%s", n.Name, crashes, n.exitStatus(), n.LogTail())
 		}
 		logf("%s (pid %d) exited: %s; restarting in %s", n.Name, p.cmd.Process.Pid, n.exitStatus(), c.restartDelay)
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, c.restartDelay) {
 			return nil
-		case <-time.After(c.restartDelay):
 		}
 		if !hasData(n.Dir) {
 			others := slices.DeleteFunc(slices.Clone(c.Nodes), func(other *Node) bool { return other == n })

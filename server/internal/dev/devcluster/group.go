@@ -13,6 +13,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -136,10 +137,8 @@ func (g Group) WaitReady(ctx context.Context) error {
 		if clusters := directory.GetClusters(); len(clusters) == len(g) && !slices.ContainsFunc(clusters, notReady) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("not all clusters are ready (%w); the directory reports: %v", errors.Join(ctx.Err(), err), directory)
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
@@ -58,12 +59,7 @@ func Open(config Config) (*Store, error) {
 // Run reloads the files and closes untrusted connections at the given interval, until ctx is done.
 // Unlike file notifications, polling works however the files or the links to them are replaced.
 func (s *Store) Run(ctx context.Context, interval time.Duration, log *slog.Logger) {
-	for {
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
-			return
-		}
+	for sleep.For(ctx, interval) {
 		s.reload(log)
 		if closed := s.closeUntrusted(s.Clock.Read().Unstepped); closed > 0 {
 			log.Info("closed connections whose certificate has expired or whose CA was removed", "connections", closed)

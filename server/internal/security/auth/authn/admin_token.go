@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
+	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
 const (
@@ -82,13 +83,8 @@ func (t *adminToken) matches(hash Hash) bool {
 // watch reloads the file until ctx is done. Polling follows symbolic links, which Kubernetes
 // replaces to update a secret.
 func (t *adminToken) watch(ctx context.Context) {
-	for {
-		select {
-		case <-time.After(adminPollInterval):
-			t.reload()
-		case <-ctx.Done():
-			return
-		}
+	for sleep.For(ctx, adminPollInterval) {
+		t.reload()
 	}
 }
 
