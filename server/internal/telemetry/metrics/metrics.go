@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 )
 
-// State holds the values that are sampled on each scrape. The help strings in newStateCollector
+// State holds the values that are sampled on each scrape. The help strings in unlabeledMetrics
 // describe them.
 type State struct {
 	Sessions, Grants, Waiting uint64
@@ -165,7 +165,7 @@ func New(nodeID, version string, state func() State) *Metrics {
 	})
 	info.Set(1)
 	m.registry.MustRegister(info, m.operations, m.commitDuration, m.entryCommands, m.forwarded, m.requests, m.requestDuration,
-		m.results, m.parked, m.streams, newStateCollector(state),
+		m.results, m.parked, m.streams, stateCollector(state),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
