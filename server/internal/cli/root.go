@@ -50,7 +50,8 @@ func run(ctx context.Context, version string, args []string, stdin io.Reader, st
 		return exit.OK
 	}
 	if isCobraUsage(err) {
-		err = exit.Usagef(cmd.CommandPath()+" --help", "%s", firstLine(err.Error()))
+		firstLine, _, _ := strings.Cut(err.Error(), "\n")
+		err = exit.Usagef(cmd.CommandPath()+" --help", "%s", firstLine)
 	}
 	return exit.Report(stderr, env.Format, env.AddHint(err))
 }
@@ -112,9 +113,4 @@ func isCobraUsage(err error) bool {
 		}
 	}
 	return false
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return line
 }

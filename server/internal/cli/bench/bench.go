@@ -155,16 +155,10 @@ func newScenarioCommand(env *cmdutil.Env, s benchScenario) *cobra.Command {
 var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
 	"rate": func(cmd *cobra.Command, c *loadgen.Config) {
 		cmd.Flags().Float64Var(&c.Rate, "rate", 0, "target operations per second for an open-loop run (default: closed loop)")
-		outstanding := cmd.Flags().Lookup("outstanding")
-		previous := cmd.PreRunE
-		cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
-			if c.Rate > 0 && !outstanding.Changed {
+		cmd.PreRun = func(cmd *cobra.Command, _ []string) {
+			if c.Rate > 0 && !cmd.Flags().Changed("outstanding") {
 				c.Outstanding = max(c.Outstanding, loadgen.OpenLoopOutstanding)
 			}
-			if previous == nil {
-				return nil
-			}
-			return previous(cmd, args)
 		}
 	},
 	"depth": func(cmd *cobra.Command, c *loadgen.Config) {

@@ -15,15 +15,17 @@ import (
 )
 
 func newClusterCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := cmdutil.Group(&cobra.Command{
+	return cmdutil.Group(&cobra.Command{
 		Use:   "cluster",
 		Short: "Inspect and manage the cluster",
 		Example: `  holdfast cluster status
   holdfast cluster transfer`,
-	})
-	cmd.AddCommand(newEndGraceCommand(env))
-	cmd.AddCommand(newReadmitCommand(env))
-	cmd.AddCommand(newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env), newRemoveCommand(env), &cobra.Command{
+	}, newEndGraceCommand(env), newReadmitCommand(env), newStatusCommand(env), newDoctorCommand(env), newRecoverCommand(env),
+		newRemoveCommand(env), newTransferCommand(env), newClearRollbackCommand(env))
+}
+
+func newTransferCommand(env *cmdutil.Env) *cobra.Command {
+	return &cobra.Command{
 		Use: "transfer [NODE]", Short: "Transfer leadership, optionally to the node with the given name or ID", Args: cobra.MaximumNArgs(1),
 		Example: `  holdfast cluster transfer
   holdfast cluster transfer n2`,
@@ -38,9 +40,7 @@ func newClusterCommand(env *cmdutil.Env) *cobra.Command {
 			}
 			return env.PrintResult(res, "leadership transferred to %s", res.GetLeaderId())
 		},
-	})
-	cmd.AddCommand(newClearRollbackCommand(env))
-	return cmd
+	}
 }
 
 func newStatusCommand(env *cmdutil.Env) *cobra.Command {

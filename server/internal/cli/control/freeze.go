@@ -1,8 +1,6 @@
 package control
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
@@ -15,7 +13,7 @@ import (
 // prefixArgument returns the prefix of a command that takes PREFIX or --all. An empty argument, such as an
 // unset shell variable, must not select the whole namespace.
 func prefixArgument(args []string, all bool) (string, error) {
-	prefix := strings.TrimSuffix(strings.Join(args, ""), "/")
+	prefix := cmdutil.PrefixArgument(args)
 	if all != (len(args) == 0) || !all && prefix == "" {
 		return "", exit.Usagef("--all selects the whole namespace", "specify either PREFIX or --all")
 	}

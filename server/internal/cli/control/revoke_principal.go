@@ -139,8 +139,13 @@ func allNamespaces(ctx context.Context, env *cmdutil.Env) (all cmdutil.Namespace
 }
 
 func sessionsOf(ctx context.Context, env *cmdutil.Env, principal, namespace string) ([]*holdfastv1.SessionInfo, error) {
-	listed, err := env.FetchSessions(ctx, &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize})
-	return slices.DeleteFunc(listed.GetSessions(), func(s *holdfastv1.SessionInfo) bool { return s.GetPrincipal() != principal }), err
+	var sessions []*holdfastv1.SessionInfo
+	request := &holdfastv1.ListSessionsRequest{Namespace: namespace, PageSize: cmdutil.PageSize}
+	_, err := env.EachSessionPage(ctx, request, func(page *holdfastv1.ListSessionsResponse) error {
+		sessions = append(sessions, page.GetSessions()...)
+		return nil
+	})
+	return slices.DeleteFunc(sessions, func(s *holdfastv1.SessionInfo) bool { return s.GetPrincipal() != principal }), err
 }
 
 // addRemainsOf adds the principal's new sessions and its tombstones. It first waits for the backlog to remove the

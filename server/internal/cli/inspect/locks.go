@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -33,7 +34,7 @@ PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
 			if limit < 0 {
 				return exit.Usagef("omit --limit to list all locks", "--limit must not be negative")
 			}
-			prefix := strings.TrimSuffix(strings.Join(args, ""), "/")
+			prefix := cmdutil.PrefixArgument(args)
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
 				request := &holdfastv1.ListLocksRequest{Namespace: namespace, Prefix: prefix, Stale: list.Stale}
 				res, err := env.EachLockPage(cmd.Context(), request, limit, func(page *holdfastv1.ListLocksResponse) error {
@@ -85,11 +86,8 @@ func lockRow(l *holdfastv1.Lock) []string {
 		return row
 	}
 	first := l.GetHolders()[0]
-	for _, h := range l.GetHolders() {
-		if !h.GetImplied() {
-			first = h
-			break
-		}
+	if i := slices.IndexFunc(l.GetHolders(), func(h *holdfastv1.Holder) bool { return !h.GetImplied() }); i >= 0 {
+		first = l.GetHolders()[i]
 	}
 	row[1] = cmp.Or(row[1], output.ModeName(first.GetMode()))
 	row[4] = formatID(first.GetGrant().GetToken())
@@ -101,10 +99,8 @@ func lockRow(l *holdfastv1.Lock) []string {
 // formatHolder returns the owner's name followed by the first non-empty metadata string.
 func formatHolder(session uint64, owner string, metadata ...string) string {
 	name := output.OwnerName(session, owner)
-	for _, m := range metadata {
-		if m != "" {
-			return strings.TrimLeft(name+" "+m, " ")
-		}
+	if m := cmp.Or(metadata...); m != "" {
+		return strings.TrimLeft(name+" "+m, " ")
 	}
 	return name
 }
@@ -191,13 +187,11 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 		}
 	}
 	for _, g := range l.GetTombstones() {
+		kind, ended := "lock delay", "ended without a release"
 		if g.GetMinHold() {
-			fmt.Fprintf(w, "\nminimum hold (%s): %s remaining after grant %d ended\n",
-				output.Amount(g), output.Duration(g.GetExpiresIn()), g.GetGrantId())
-			continue
+			kind, ended = "minimum hold", "ended"
 		}
-		fmt.Fprintf(w, "\nlock delay (%s): %s remaining after grant %d ended without a release\n",
-			output.Amount(g), output.Duration(g.GetExpiresIn()), g.GetGrantId())
+		fmt.Fprintf(w, "\n%s (%s): %s remaining after grant %d %s\n", kind, output.Amount(g), output.Duration(g.GetExpiresIn()), g.GetGrantId(), ended)
 	}
 	return nil
 }
@@ -227,9 +221,6 @@ func formatID(id int64) string {
 
 // formatParents formats a holder's parent grant IDs for a table.
 func formatParents(ids []int64) string {
-	if len(ids) == 0 {
-		return "-"
-	}
 	items := make([]string, len(ids))
 	for i, id := range ids {
 		items[i] = strconv.FormatInt(id, 10)

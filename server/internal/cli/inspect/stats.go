@@ -46,9 +46,7 @@ func (f *statsFlags) request(ctx context.Context, env *cmdutil.Env, args []strin
 	request := &holdfastv1.GetStatsRequest{
 		Namespace: env.NamespaceOrAll(f.all), Window: durationpb.New(f.window), Limit: f.limit, Stale: f.stale,
 	}
-	if len(args) == 1 {
-		request.Prefix = strings.TrimSuffix(args[0], "/")
-	}
+	request.Prefix = cmdutil.PrefixArgument(args)
 	return request, nil
 }
 

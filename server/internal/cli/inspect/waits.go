@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
@@ -36,7 +35,7 @@ the others. Use 'holdfast explain NAME' to follow a chain of blockers to its cau
 			if request.GetPageSize() == 0 || request.GetPageSize() > cmdutil.PageSize {
 				return exit.Usagef("narrow the list with PREFIX", "--limit must be between 1 and %d", cmdutil.PageSize)
 			}
-			request.Prefix, request.Stale = strings.TrimSuffix(strings.Join(args, ""), "/"), list.Stale
+			request.Prefix, request.Stale = cmdutil.PrefixArgument(args), list.Stale
 			return list.Run(cmd.Context(), func(namespace string) (proto.Message, error) {
 				request.Namespace = namespace
 				res, err := fetchWaits(cmd.Context(), env, request)

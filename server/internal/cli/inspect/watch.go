@@ -34,10 +34,7 @@ later run. The command fails with COMPACTED if that position is no longer retain
   holdfast watch orders --output json | jq -r 'select(.kind=="LOCK_EVENT_KIND_GRANTED").token'`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &holdfastv1.WatchLocksRequest{Namespace: env.Namespace, Cursor: cursor}
-			if len(args) == 1 {
-				request.Prefix = strings.TrimSuffix(args[0], "/")
-			}
+			request := &holdfastv1.WatchLocksRequest{Namespace: env.Namespace, Prefix: cmdutil.PrefixArgument(args), Cursor: cursor}
 			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
 			defer stop()
 			err := runWatch(ctx, env, request, count, streamIdleTimeout)
@@ -110,7 +107,7 @@ func watchNode(ctx context.Context, env *cmdutil.Env, n *cmdutil.Node, request *
 		last = event
 		if event.GetKind() == holdfastv1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
 			if request.GetCursor() == "" {
-				fmt.Fprintf(env.Stderr, "watching %s\n", describePrefix(request.GetPrefix()))
+				fmt.Fprintf(env.Stderr, "watching %s\n", output.Prefix(request.GetPrefix()))
 			}
 			request.Cursor = event.GetCursor()
 			continue
@@ -127,13 +124,6 @@ func watchNode(ctx context.Context, env *cmdutil.Env, n *cmdutil.Node, request *
 		return last, err
 	}
 	return last, exit.Errorf(exit.Unavailable, "run the command again to watch from the current position", "the server closed the stream")
-}
-
-func describePrefix(prefix string) string {
-	if prefix == "" {
-		return "all locks"
-	}
-	return output.Printable(prefix)
 }
 
 // printEvent prints one event per line.
@@ -156,7 +146,7 @@ func printEvent(env *cmdutil.Env, e *holdfastv1.WatchLocksResponse) error {
 		add("outcome", strings.ReplaceAll(output.Outcome(o), " ", "_"))
 	}
 	if r := e.GetEnded(); r != holdfastv1.EndReason_END_REASON_UNSPECIFIED {
-		add("ended", strings.ReplaceAll(formatEndReason(r), " ", "_"))
+		add("ended", strings.ReplaceAll(output.Enum(r.String(), "END_REASON_"), " ", "_"))
 	}
 	if e.GetCycle() != nil {
 		add("cycle", output.Cycle(e.GetCycle()))
@@ -165,5 +155,3 @@ func printEvent(env *cmdutil.Env, e *holdfastv1.WatchLocksResponse) error {
 	_, err := fmt.Fprintln(env.Stdout, strings.Join(parts, "  "))
 	return err
 }
-
-func formatEndReason(e holdfastv1.EndReason) string { return output.Enum(e.String(), "END_REASON_") }

@@ -3,7 +3,6 @@ package locks
 import (
 	"crypto/rand"
 	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,12 +34,8 @@ TTL and its lease, if it has one. Prints the time remaining until it expires.`,
 			if err != nil {
 				return err
 			}
-			if env.Format == output.JSON {
-				return output.PrintJSON(env.Stdout, res)
-			}
-			fmt.Fprintf(env.Stdout, "renewed grant=%s token=%d expires_in=%s\n", grant,
+			return env.PrintResult(res, "renewed grant=%s token=%d expires_in=%s", grant,
 				res.GetGrant().GetToken(), output.Duration(res.GetGrant().GetExpiresIn()))
-			return nil
 		},
 	}
 	cmd.Flags().DurationVar(&lease, "lease", 0, "new duration of the grant's lease, if it has one")
@@ -72,15 +67,10 @@ namespace. To take a lock away from another client, use 'revoke'.`,
 			if err != nil {
 				return err
 			}
-			if env.Format == output.JSON {
-				return output.PrintJSON(env.Stdout, res)
-			}
 			if res.GetDepth() > 0 {
-				fmt.Fprintf(env.Stdout, "released grant=%s, remaining depth %d\n", grant, res.GetDepth())
-				return nil
+				return env.PrintResult(res, "released grant=%s, remaining depth %d", grant, res.GetDepth())
 			}
-			fmt.Fprintf(env.Stdout, "released grant=%s\n", grant)
-			return nil
+			return env.PrintResult(res, "released grant=%s", grant)
 		},
 	}
 	cmd.Flags().BoolVar(&waive, "waive-min-hold", false, "free the lock at once, even if its minimum hold has not ended")

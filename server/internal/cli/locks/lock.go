@@ -149,7 +149,7 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 		}
 	}
 	if err != nil {
-		closeSDK(client, closeTimeout)
+		closeSDK(client)
 		return err
 	}
 	defer tree.Close()
@@ -169,7 +169,7 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 		return closeAfterLoss(client)
 	default:
 		releaseLock(env, h, name)
-		closeSDK(client, closeTimeout)
+		closeSDK(client)
 	}
 	return exit.With(code)
 }
@@ -278,16 +278,16 @@ func printWaitNotice(ctx context.Context, env *cmdutil.Env, names []string) {
 	// Avoid cmdutil.Invoke: it installs a SIGINT handler, so the command would not inherit an ignored
 	// SIGINT.
 	res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.Bind((*cmdutil.Node).GetLock, request))
-	if printGraceNotice(env, res) {
+	if printGraceNotice(env, res) || !output.IsTerminal(env.Stderr) {
 		return
 	}
-	if len(names) > 1 && err == nil && output.IsTerminal(env.Stderr) {
+	if len(names) > 1 && err == nil {
 		fmt.Fprintf(env.Stderr, "waiting for %s; 'holdfast waits' shows what blocks them\n", output.Printable(strings.Join(names, " ")))
-	} else if f := res.GetLock().GetFreeze(); f != nil && output.IsTerminal(env.Stderr) {
+	} else if f := res.GetLock().GetFreeze(); f != nil {
 		fmt.Fprintf(env.Stderr, "waiting for %s, which is frozen: %s\n", output.Printable(name), output.Printable(f.GetReason()))
-	} else if cover := res.GetLock().GetCoveredBy(); len(cover) > 0 && output.IsTerminal(env.Stderr) {
+	} else if cover := res.GetLock().GetCoveredBy(); len(cover) > 0 {
 		fmt.Fprintf(env.Stderr, "waiting for %s; %s\n", output.Printable(name), output.Blocker(cover[0].GetBlocker()))
-	} else if err == nil && output.IsTerminal(env.Stderr) {
+	} else if err == nil {
 		fmt.Fprintf(env.Stderr, "waiting for %s (%d holding, %d waiting); for details run: %s\n",
 			output.Printable(name), res.GetLock().GetHoldersTotal(), res.GetLock().GetWaitersTotal(), env.InspectCommand(name))
 	}

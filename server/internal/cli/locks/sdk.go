@@ -30,8 +30,8 @@ func closeAfterLoss(client *holdfast.Client) error {
 }
 
 // closeSDK releases the lock, if any. The command must not be running.
-func closeSDK(client *holdfast.Client, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func closeSDK(client *holdfast.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	_ = client.Close(ctx, holdfast.ReleaseLocks())
 }

@@ -126,12 +126,7 @@ func printRecordJSON(env *cmdutil.Env, r raftnode.LogRecord) error {
 	if r.Err != nil {
 		out.Error = r.Err.Error()
 	}
-	line, err := json.Marshal(out)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(env.Stdout, "%s\n", line)
-	return err
+	return json.NewEncoder(env.Stdout).Encode(out)
 }
 
 // formatCommand formats a command's non-zero fields, as in "Release Session=1 Grant=17".

@@ -49,7 +49,7 @@ type draft struct {
 func newDrafts(d *cmdutil.Deployment, policies []clusterPolicy) (drafts []draft) {
 	for _, p := range policies {
 		drafts = append(drafts, draft{
-			new(policyproto.FromProto(p.Value.GetPolicy())), p.Cluster, func(namespace string) bool { return d.Home(namespace) == p.Name },
+			new(policyproto.FromProto(p.Value.GetPolicy())), p.Cluster, func(namespace string) bool { return cmdutil.HomeOf(d.Directory, namespace) == p.Name },
 		})
 	}
 	return drafts

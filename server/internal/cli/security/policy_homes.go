@@ -33,12 +33,7 @@ func fetchDirectory(ctx context.Context, env *cmdutil.Env) (*holdfastv1.GetDirec
 
 // otherHome returns the home of a namespace if that is known to be another cluster, and otherwise "".
 func otherHome(directory *holdfastv1.GetDirectoryResponse, namespace string) string {
-	home := directory.GetDirectory()
-	for _, e := range directory.GetNamespaces() {
-		if e.GetNamespace() == namespace {
-			home = e.GetCluster()
-		}
-	}
+	home := cmdutil.HomeOf(directory, namespace)
 	if home == directory.GetCluster() || namespace == "" || namespace == policy.Wildcard {
 		return ""
 	}
@@ -67,7 +62,7 @@ func listMoves(ctx context.Context, d *cmdutil.Deployment, changes []*change) {
 	for _, e := range after.GetNamespaces() {
 		phase := e.GetMove().GetPhase()
 		draining := phase == holdfastv1.MovePhase_MOVE_PHASE_DRAINING || phase == holdfastv1.MovePhase_MOVE_PHASE_REVOKING
-		if phase == holdfastv1.MovePhase_MOVE_PHASE_ACTIVATING || e.GetCluster() != d.Home(e.GetNamespace()) ||
+		if phase == holdfastv1.MovePhase_MOVE_PHASE_ACTIVATING || e.GetCluster() != cmdutil.HomeOf(d.Directory, e.GetNamespace()) ||
 			draining && slices.ContainsFunc(changes, func(c *change) bool { return c.affects(e.GetNamespace()) }) {
 			d.Remain("namespace %s: its move to cluster %s may carry its earlier entries along", e.GetNamespace(), e.GetMove().GetTarget())
 		}

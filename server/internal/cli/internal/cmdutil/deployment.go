@@ -109,14 +109,14 @@ func (env *Env) connect(listed *holdfastv1.DirectoryCluster) (Cluster, error) {
 	return c, err
 }
 
-// Home returns the name of the cluster that serves a namespace.
-func (d *Deployment) Home(namespace string) string {
-	for _, e := range d.Directory.GetNamespaces() {
+// HomeOf returns the name of the cluster that serves a namespace.
+func HomeOf(directory *holdfastv1.GetDirectoryResponse, namespace string) string {
+	for _, e := range directory.GetNamespaces() {
 		if e.GetNamespace() == namespace {
 			return e.GetCluster()
 		}
 	}
-	return d.Directory.GetDirectory()
+	return directory.GetDirectory()
 }
 
 // DirectoryCluster returns the cluster that has the directory, which is the only one unless the deployment is sharded.

@@ -63,19 +63,6 @@ func (env *Env) EachSessionPage(ctx context.Context, request *holdfastv1.ListSes
 	}
 }
 
-// FetchSessions returns all pages as one.
-func (env *Env) FetchSessions(ctx context.Context, request *holdfastv1.ListSessionsRequest) (*holdfastv1.ListSessionsResponse, error) {
-	var sessions []*holdfastv1.SessionInfo
-	all, err := env.EachSessionPage(ctx, request, func(page *holdfastv1.ListSessionsResponse) error {
-		sessions = append(sessions, page.GetSessions()...)
-		return nil
-	})
-	if err == nil {
-		all.Sessions = sessions
-	}
-	return all, err
-}
-
 // FetchNamespaces returns all pages as one.
 func (env *Env) FetchNamespaces(ctx context.Context, stale bool) (*holdfastv1.ListNamespacesResponse, error) {
 	var all []*holdfastv1.NamespaceInfo

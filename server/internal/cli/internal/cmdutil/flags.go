@@ -70,3 +70,6 @@ func (env *Env) NamespaceOrAll(all bool) string {
 	}
 	return env.Namespace
 }
+
+// PrefixArgument returns the optional PREFIX argument without its trailing slash.
+func PrefixArgument(args []string) string { return strings.TrimSuffix(strings.Join(args, ""), "/") }

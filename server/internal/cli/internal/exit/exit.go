@@ -94,8 +94,7 @@ func With(code int) error { return &Error{Code: code, silent: true} }
 
 // From maps any error to a message, a hint and an exit code.
 func From(err error) *Error {
-	var exitErr *Error
-	if errors.As(err, &exitErr) {
+	if exitErr, ok := errors.AsType[*Error](err); ok {
 		return exitErr
 	}
 	var hinter interface{ Hint() string } // implemented by server startup errors
@@ -111,8 +110,7 @@ func From(err error) *Error {
 	if errors.Is(err, context.Canceled) {
 		return &Error{Code: Signal + 2, Message: "interrupted"}
 	}
-	var ce *connect.Error
-	if errors.As(err, &ce) {
+	if ce, ok := errors.AsType[*connect.Error](err); ok {
 		return fromConnect(ce)
 	}
 	return &Error{Code: Failed, Message: err.Error()}

@@ -1,6 +1,7 @@
 package exit
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -15,14 +16,10 @@ func FromSDK(err error) *Error {
 	if !errors.As(err, &e) {
 		return nil
 	}
-	exitErr := &Error{Code: Failed, Message: e.Message, Hint: e.Hint, Reason: string(e.Reason)}
-	if exitErr.Message == "" {
-		exitErr.Message = err.Error()
-	}
+	exitErr := &Error{Code: Failed, Message: cmp.Or(e.Message, err.Error()), Hint: e.Hint, Reason: string(e.Reason)}
 	if wrapped := errors.Unwrap(e); wrapped != nil {
 		text := wrapped.Error()
-		var cause *holdfast.Error
-		if errors.As(wrapped, &cause) && cause.Hint != "" && exitErr.Hint == "" {
+		if cause, ok := errors.AsType[*holdfast.Error](wrapped); ok && cause.Hint != "" && exitErr.Hint == "" {
 			exitErr.Hint = cause.Hint // move the cause's hint out of the message
 			text = strings.TrimSuffix(text, fmt.Sprintf(" (hint: %s)", cause.Hint))
 		}
@@ -46,9 +43,7 @@ func FromSDK(err error) *Error {
 		exitErr.Code = Usage
 	case errors.Is(err, holdfast.ErrUnavailable), errors.Is(err, holdfast.ErrRateLimited):
 		exitErr.Code = Unavailable
-		if exitErr.Hint == "" {
-			exitErr.Hint = UnreachableHint
-		}
+		exitErr.Hint = cmp.Or(exitErr.Hint, UnreachableHint)
 	case errors.Is(err, holdfast.ErrPermissionDenied), errors.Is(err, holdfast.ErrUnauthenticated):
 		exitErr.Code = Denied
 	}
