@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"time"
 
@@ -129,10 +128,7 @@ func (a *archiver) writeSegment(ctx context.Context, entries []raftnode.Committe
 	}
 	ctx, cancel := context.WithTimeout(ctx, segmentTimeout)
 	defer cancel()
-	err = a.repo.store.Put(ctx, h.key(), func(dst io.Writer) error {
-		_, err := dst.Write(object.Bytes())
-		return err
-	})
+	err = a.repo.putBytes(ctx, h.key(), object.Bytes())
 	if err != nil && !errors.Is(err, fs.ErrExist) { // an object of the same name has the same entries
 		return Object{}, writeError(a.repo.root.Join(h.key()), err)
 	}

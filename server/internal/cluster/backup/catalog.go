@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"iter"
 	"regexp"
 	"slices"
@@ -275,4 +276,12 @@ func totalBytes(objects []Object) (total int64) {
 		total += o.Bytes
 	}
 	return total
+}
+
+// putBytes creates an object with the given content.
+func (r *Repository) putBytes(ctx context.Context, key string, content []byte) error {
+	return r.store.Put(ctx, key, func(dst io.Writer) error {
+		_, err := dst.Write(content)
+		return err
+	})
 }

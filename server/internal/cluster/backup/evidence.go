@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"time"
@@ -220,10 +219,7 @@ func (s *Scheduler) checkEpochs(ctx context.Context, as role, familiar bool, las
 	for _, t := range later {
 		s.config.Logger.Warn("a later epoch writes to the backup store; stop this cluster unless that is a rehearsal", "epoch", t.Epoch)
 		key := fmt.Sprint(in.root(), outlivedPrefix, t.Epoch)
-		err := s.repo.store.Put(ctx, key, func(dst io.Writer) error {
-			_, err := fmt.Fprintf(dst, "Epoch %d had a quorum after epoch %d had started.\n", in.Epoch, t.Epoch)
-			return err
-		})
+		err := s.repo.putBytes(ctx, key, fmt.Appendf(nil, "Epoch %d had a quorum after epoch %d had started.\n", in.Epoch, t.Epoch))
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return writeError(s.repo.root.Join(key), err)
 		}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 
@@ -49,10 +48,7 @@ func (s *Scheduler) Probe(ctx context.Context, index uint64) (found bool, err er
 // createTwice succeeds if the store refuses to replace the object at key, which may exist already.
 func (r *Repository) createTwice(ctx context.Context, key string) error {
 	for range 2 {
-		err := r.store.Put(ctx, key, func(dst io.Writer) error {
-			_, err := fmt.Fprintf(dst, "written by holdfast cluster doctor (%s)\n", rand.Text())
-			return err
-		})
+		err := r.putBytes(ctx, key, fmt.Appendf(nil, "written by holdfast cluster doctor (%s)\n", rand.Text()))
 		if errors.Is(err, fs.ErrExist) {
 			return nil
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"strconv"
 	"time"
@@ -56,10 +55,7 @@ func (r *Repository) loadLedger(ctx context.Context, in Incarnation) (*ledger, e
 func (r *Repository) saveLedger(ctx context.Context, l *ledger) error {
 	l.number++
 	newest := indexName(l.number)
-	err := r.store.Put(ctx, l.dir+newest, func(dst io.Writer) error {
-		_, err := dst.Write(l.Encode())
-		return err
-	})
+	err := r.putBytes(ctx, l.dir+newest, l.Encode())
 	if err != nil && !errors.Is(err, fs.ErrExist) { // another leader's copy is as good
 		return writeError(r.root.Join(l.dir+newest), err)
 	}

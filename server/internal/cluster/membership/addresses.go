@@ -9,7 +9,6 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
@@ -20,7 +19,9 @@ import (
 
 // describePeer calls Describe on a node and records the address that it reports.
 func (m *Manager) describePeer(ctx context.Context, node peerv1connect.PeerServiceClient) (*peerv1.DescribeResponse, error) {
-	resp, err := describe(ctx, node, &peerv1.DescribeRequest{NodeId: m.node.ID(), PeerAddress: m.port.Addr(), NodeKeysSerial: m.keysSerial()})
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	resp, err := node.Describe(ctx, &peerv1.DescribeRequest{NodeId: m.node.ID(), PeerAddress: m.port.Addr(), NodeKeysSerial: m.keysSerial()})
 	m.learnKeys(resp.GetNodeKeys())
 	m.learnAddress(resp.GetNodeId(), resp.GetPeerAddress())
 	return resp, err
@@ -32,12 +33,11 @@ func (m *Manager) learnAddress(nodeID, address string) {
 		return
 	}
 	known, _ := m.peers.get(nodeID)
-	members := m.node.Members()
-	switch i := slices.IndexFunc(members, func(member raftnode.Member) bool { return member.ID == nodeID }); {
-	case i < 0: // the node may have joined while this one was offline
+	switch member, isMember := m.member(nodeID); {
+	case !isMember: // the node may have joined while this one was offline
 		m.peers.addNonMember(address)
 	case known.reachable: // possibly a clone; keep the old address until a poll fails
-	case address != m.port.AddressOf(nodeID, members[i].Address):
+	case address != m.port.AddressOf(nodeID, member.Address):
 		m.log.Info("member address changed", "member", nodeID, "address", address)
 		m.port.SetAddress(nodeID, address)
 		m.peers.PollSoon()
@@ -46,10 +46,8 @@ func (m *Manager) learnAddress(nodeID, address string) {
 
 // memberAddresses returns the last known addresses of the other members.
 func (m *Manager) memberAddresses() (addrs []string) {
-	for _, member := range m.node.Members() {
-		if member.ID != m.node.ID() {
-			addrs = append(addrs, m.peers.Address(member))
-		}
+	for _, member := range m.otherMembers() {
+		addrs = append(addrs, m.peers.Address(member))
 	}
 	return addrs
 }

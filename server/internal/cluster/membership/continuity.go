@@ -11,6 +11,5 @@ func (m *Manager) Continuity() (hasQuorum bool, vouchedAt time.Time) {
 		}
 	}
 	leader, _ := m.node.Leader()
-	reachable, voters := m.countReachable("", 0)
-	return leader != "" || 2*reachable > voters, vouchedAt
+	return leader != "" || m.quorumReachable(), vouchedAt
 }

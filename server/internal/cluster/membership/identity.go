@@ -32,7 +32,7 @@ func (m *Manager) CheckIdentity(ctx context.Context, restarted bool, fatal <-cha
 func (m *Manager) checkNotClone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	self, isMember := m.self()
+	self, isMember := m.member(m.node.ID())
 	if !isMember || !m.port.HasCloneAt(ctx, self.Address) {
 		return nil
 	}

@@ -13,7 +13,6 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
@@ -88,7 +87,7 @@ type joiner struct {
 // A former member sends no request, because it would undo its own removal. A node whose addition is
 // not known to be committed asks to be added again, because a leader change may have discarded it.
 func (j *joiner) nextStep(ctx context.Context) (done bool, err error) {
-	self, isMember := j.self()
+	self, isMember := j.member(j.node.ID())
 	moved := self.Address != j.port.Addr()
 	added := j.node.Added()
 	j.wasMember = j.wasMember || isMember || added
@@ -117,16 +116,6 @@ func (j *joiner) nextStep(ctx context.Context) (done bool, err error) {
 		return false, errors.New(detail.GetMessage())
 	}
 	return false, nil
-}
-
-// self returns this node's entry in the local Raft configuration.
-func (m *Manager) self() (self raftnode.Member, isMember bool) {
-	members := m.node.Members()
-	i := slices.IndexFunc(members, func(member raftnode.Member) bool { return member.ID == m.node.ID() })
-	if i < 0 {
-		return raftnode.Member{}, false
-	}
-	return members[i], true
 }
 
 // findLeader returns the leader's peer address. Unless Raft knows a remote leader, it queries

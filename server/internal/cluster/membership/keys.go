@@ -84,10 +84,7 @@ func (m *Manager) surveyKeys(ctx context.Context) map[string]certstore.Key {
 	seen := map[string]certstore.Key{m.node.ID(): m.config.Keys.OwnKey()}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, member := range m.node.Members() {
-		if member.ID == m.node.ID() {
-			continue
-		}
+	for _, member := range m.otherMembers() {
 		wg.Go(func() {
 			if key, err := m.port.KeyOf(ctx, member.ID, m.peers.Address(member)); err == nil {
 				mu.Lock()

@@ -152,10 +152,21 @@ func (m *Manager) CountVoters() int {
 
 // IsVoter reports whether a node is a voter in this node's Raft configuration.
 func (m *Manager) IsVoter(nodeID string) bool {
+	member, _ := m.member(nodeID)
+	return member.Voter
+}
+
+// member looks up a node in the current configuration.
+func (m *Manager) member(nodeID string) (_ raftnode.Member, isMember bool) {
 	for _, member := range m.node.Members() {
 		if member.ID == nodeID {
-			return member.Voter
+			return member, true
 		}
 	}
-	return false
+	return raftnode.Member{}, false
+}
+
+// otherMembers returns every member but this node.
+func (m *Manager) otherMembers() []raftnode.Member {
+	return slices.DeleteFunc(m.node.Members(), func(member raftnode.Member) bool { return member.ID == m.node.ID() })
 }

@@ -116,9 +116,8 @@ func (p *Peers) PollSoon() {
 
 // ClientURL returns a node's advertised client URL, or "" if it is unknown.
 func (p *Peers) ClientURL(nodeID string) string {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.known[nodeID].GetClientUrl()
+	known, _ := p.get(nodeID)
+	return known.GetClientUrl()
 }
 
 // get returns the result of the last poll of a member.
@@ -133,13 +132,6 @@ func (p *Peers) get(nodeID string) (peer, bool) {
 // reaching the same node after the address has started to route to another.
 func (p *Peers) unpooledClient(addr string) peerv1connect.PeerServiceClient {
 	return peerv1connect.NewPeerServiceClient(p.unpooled, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
-}
-
-// describe calls Describe with pollTimeout.
-func describe(ctx context.Context, node peerv1connect.PeerServiceClient, req *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	return node.Describe(ctx, req)
 }
 
 const maxNonMembers = 8

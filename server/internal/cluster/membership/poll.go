@@ -59,6 +59,11 @@ func (m *Manager) DescribeMember(ctx context.Context, member raftnode.Member) (*
 // QuorumResponds polls the members, and reports whether a majority of the voters responded.
 func (m *Manager) QuorumResponds(ctx context.Context) bool {
 	m.poll(ctx)
+	return m.quorumReachable()
+}
+
+// quorumReachable reports whether a majority of the voters responded to their last poll.
+func (m *Manager) quorumReachable() bool {
 	reachable, voters := m.countReachable("", 0)
 	return 2*reachable > voters
 }
@@ -80,11 +85,10 @@ func (m *Manager) countReachable(exclude string, minApplied uint64) (reachable, 
 
 // responds reports whether a member responds to Describe now.
 func (m *Manager) responds(ctx context.Context, nodeID string) bool {
-	for _, member := range m.node.Members() {
-		if member.ID == nodeID {
-			resp, err := m.DescribeMember(ctx, member)
-			return err == nil && resp.GetNodeId() == nodeID
-		}
+	member, isMember := m.member(nodeID)
+	if !isMember {
+		return false
 	}
-	return false
+	resp, err := m.DescribeMember(ctx, member)
+	return err == nil && resp.GetNodeId() == nodeID
 }

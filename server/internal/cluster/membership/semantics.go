@@ -22,10 +22,7 @@ func (m *Manager) upgradeSemantics(ctx context.Context) {
 	}
 	current := m.semanticsVersion()
 	var others []*peerv1.DescribeResponse
-	for _, member := range m.node.Members() {
-		if member.ID == m.node.ID() {
-			continue
-		}
+	for _, member := range m.otherMembers() {
 		known, ok := m.peers.get(member.ID)
 		if !ok || !known.reachable {
 			return

@@ -76,8 +76,7 @@ func (m *Manager) Status(ctx context.Context, resp *v1.GetStatusResponse) {
 		resp.Members = append(resp.Members, m.memberStatus(member, report))
 	}
 	setLag(resp.Members)
-	reachable, voters := m.countReachable("", 0)
-	resp.Healthy = leader != "" && 2*reachable > voters
+	resp.Healthy = leader != "" && m.quorumReachable()
 }
 
 // setLag compares each reachable member with the most advanced one.
@@ -137,10 +136,7 @@ func (m *Manager) Sample(out *metrics.State) {
 	_, last := m.node.LogIndexes()
 	reachable, voters := m.countReachable("", 0)
 	out.Voters, out.FailureTolerance = voters, reachable-(voters/2+1)
-	for _, member := range m.node.Members() {
-		if member.ID == m.node.ID() {
-			continue
-		}
+	for _, member := range m.otherMembers() {
 		polled, _ := m.peers.get(member.ID)
 		p := metrics.Peer{ID: member.ID, Reachable: polled.reachable, ClockOffset: polled.clockOffset()}
 		// A failed append resets the match index. The index from the last poll is then a lower bound.
