@@ -24,6 +24,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -127,22 +128,8 @@ func (c *Config) Validate() error {
 	case c.ShutdownWait < 0:
 		return Errorf("use 0s to stop without waiting for a spare voter", "--shutdown-wait %s: must not be negative", c.ShutdownWait)
 	}
-	if err := c.validateListeners(); err != nil {
-		return err
-	}
-	if err := c.validateAuth(); err != nil {
-		return err
-	}
-	if err := c.validateConsole(); err != nil {
-		return err
-	}
-	if err := c.validateAuditKey(); err != nil {
-		return err
-	}
-	if err := c.validateSharding(); err != nil {
-		return err
-	}
-	return eachSection(c, validator.Validate)
+	return cmp.Or(c.validateListeners(), c.validateAuth(), c.validateConsole(), c.validateAuditKey(), c.validateSharding(),
+		eachSection(c, validator.Validate))
 }
 
 // CheckFiles checks the files that the settings refer to. It changes nothing.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"strings"
@@ -133,9 +134,7 @@ func (s Sharding) TLSConfig() (*tls.Config, error) {
 
 // CheckFiles checks that the credentials can be read.
 func (s Sharding) CheckFiles() error {
-	if _, err := s.Token(); err != nil {
-		return err
-	}
-	_, err := s.TLSConfig()
-	return err
+	_, tokenErr := s.Token()
+	_, tlsErr := s.TLSConfig()
+	return cmp.Or(tokenErr, tlsErr)
 }

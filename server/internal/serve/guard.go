@@ -21,13 +21,6 @@ func (s *Server) openGuard() error {
 	return nil
 }
 
-func (s *Server) registerGuardMetrics() {
-	s.metrics.Registry().MustRegister(s.guard.Collector())
-	if s.authenticator != nil {
-		s.metrics.Registry().MustRegister(s.authenticator.Collectors()...)
-	}
-}
-
 // onDenied receives every denial that is made outside the lock table. It must not block, and can run
 // before the node is open.
 func (s *Server) onDenied(d guard.Denial) {

@@ -18,12 +18,20 @@ func (s *Server) registerNodeMetrics() {
 	s.metrics.RegisterDisk("data", s.config.Dir)
 }
 
-// sampleResources adds the use of memory and client connections to out.
-func (s *Server) sampleResources(out *metrics.State) {
-	stats := s.budget.ConnectionStats()
-	out.Connections, out.MaxConnections = stats.Open, admission.MaxClientConnections()
-	out.ConnectionAttempts, out.ConnectionsRejected, out.HandshakeFailures = stats.Attempts, stats.Rejected, stats.HandshakeFailures
-	out.MemoryUsage = s.config.MemoryInUse()
+// registerPortMetrics adds the metrics of the components that serve the ports before the node is open.
+func (s *Server) registerPortMetrics() {
+	s.metrics.RegisterInsecure(s.config.runsInsecure())
+	if s.clientTLS != nil {
+		s.metrics.RegisterTLS("client", s.clientTLS.Status)
+		s.metrics.RegisterTLS("peer", s.peerTLS.Status)
+	}
+	if s.tracer != nil {
+		s.metrics.Registry().MustRegister(s.tracer.Collector())
+	}
+	s.metrics.Registry().MustRegister(s.guard.Collector())
+	if s.authenticator != nil {
+		s.metrics.Registry().MustRegister(s.authenticator.Collectors()...)
+	}
 }
 
 // sampleSuspectedDeadlocks counts the suspected deadlocks if out is the state of the leader (HF-8.8). It reads
@@ -72,7 +80,10 @@ func (s *Server) metricsState() metrics.State {
 	out.ClusterID, out.Ready = s.node.ClusterID(), s.Ready()
 	out.CommitIndex, _ = s.node.LogIndexes()
 	s.members.Sample(&out)
-	s.sampleResources(&out)
+	connections := s.budget.ConnectionStats()
+	out.Connections, out.MaxConnections = connections.Open, admission.MaxClientConnections()
+	out.ConnectionAttempts, out.ConnectionsRejected, out.HandshakeFailures = connections.Attempts, connections.Rejected, connections.HandshakeFailures
+	out.MemoryUsage = s.config.MemoryInUse()
 	sampleSuspectedDeadlocks(s.node.View, &out)
 	out.DataKeys, out.DataKeyAge = s.rotator.DataKeys()
 	s.node.View(func(t *locktable.Table) {

@@ -11,17 +11,12 @@ import (
 // formerPeersWait covers several attempts of a cluster to reach a member, which it makes every 50ms.
 const formerPeersWait = 200 * time.Millisecond
 
-// witnesses returns the sources outside the cluster that the node asks before its first election (HF-10.11).
-func (s *Server) witnesses() (list []rollback.Witness) {
-	if url := s.config.Backup.URL; url != "" {
-		list = append(list, backup.Witness(url, s.config.OpenBucket))
-	}
-	return list
-}
-
 // evidenceSources implements raftnode.Config.Evidence.
 func (s *Server) evidenceSources() rollback.Sources {
-	sources := rollback.Sources{Witnesses: s.witnesses(), Join: s.config.Join, Resolve: membership.Resolver(s.config.lookupHost)}
+	sources := rollback.Sources{Join: s.config.Join, Resolve: membership.Resolver(s.config.lookupHost)}
+	if url := s.config.Backup.URL; url != "" { // the node asks the store before its first election (HF-10.11)
+		sources.Witnesses = []rollback.Witness{backup.Witness(url, s.config.OpenBucket)}
+	}
 	if s.config.BootstrapWait > 0 {
 		sources.Listen = formerPeersWait
 	}

@@ -238,9 +238,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.waiters = waiters.New(s.clientProposer(), waiters.Config{})
 	s.hub = watch.New(watch.Config{})
 	s.metrics = metrics.New(dir.NodeID(), s.config.Version, s.metricsState)
-	s.registerTLSMetrics()
-	s.registerTracingMetrics()
-	s.registerGuardMetrics()
+	s.registerPortMetrics()
 	s.announcer.hub = s.hub
 	if err := s.openConsumers(dir); err != nil {
 		return errors.Join(err, dir.Close())

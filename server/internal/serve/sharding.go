@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
+	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
 const continuityInterval = 100 * time.Millisecond
@@ -113,5 +114,5 @@ func (s *sharding) Leader(addr string) directoryv1connect.LeaderServiceClient {
 
 // clientProposer returns the proposer for the commands and read barriers of clients.
 func (s *Server) clientProposer() router.Proposer {
-	return s.sharding.Gate(s.tracedProposer())
+	return s.sharding.Gate(tracing.Proposer{Proposer: s.proposer, Tracer: s.tracer})
 }

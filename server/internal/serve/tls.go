@@ -42,14 +42,6 @@ func (s *Server) withTLS(l net.Listener) net.Listener {
 	return s.clientTLS.HTTPListener(l)
 }
 
-func (s *Server) registerTLSMetrics() {
-	s.metrics.RegisterInsecure(s.config.runsInsecure())
-	if s.clientTLS != nil {
-		s.metrics.RegisterTLS("client", s.clientTLS.Status)
-		s.metrics.RegisterTLS("peer", s.peerTLS.Status)
-	}
-}
-
 // scheme returns the prefix of URLs for the client and admin ports.
 func (c Config) scheme() string {
 	if c.TLS.Enabled() {

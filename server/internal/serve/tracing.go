@@ -22,16 +22,6 @@ func (s *Server) openTracing(nodeID string) error {
 	return nil
 }
 
-func (s *Server) tracedProposer() tracing.Proposer {
-	return tracing.Proposer{Proposer: s.proposer, Tracer: s.tracer}
-}
-
-func (s *Server) registerTracingMetrics() {
-	if s.tracer != nil {
-		s.metrics.Registry().MustRegister(s.tracer.Collector())
-	}
-}
-
 func (s *Server) closeTracing() {
 	ctx, cancel := context.WithTimeout(context.Background(), traceFlushTimeout)
 	defer cancel()

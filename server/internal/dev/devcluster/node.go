@@ -189,10 +189,7 @@ func (n *Node) signal(sig os.Signal) {
 // WaitReady waits until /readyz succeeds, which means that the node has a leader and has caught up.
 func (n *Node) WaitReady(ctx context.Context) error {
 	exited := n.Exited()
-	for {
-		if n.ready(ctx) {
-			return nil
-		}
+	for !n.ready(ctx) {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%s did not become ready (%w); last log lines:\n%s", n.Name, ctx.Err(), n.LogTail())
@@ -201,6 +198,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+	return nil
 }
 
 func (n *Node) ready(ctx context.Context) bool {

@@ -17,8 +17,8 @@ func (n *Node) removed() bool {
 	if err == nil {
 		_ = dir.Close()
 	}
-	var startErr *datadir.StartError
-	return errors.As(err, &startErr) && startErr.Failure == datadir.Removed
+	startErr, ok := errors.AsType[*datadir.StartError](err)
+	return ok && startErr.Failure == datadir.Removed
 }
 
 // resetRemoved deletes the data of removed nodes, which can never start again, so that they join

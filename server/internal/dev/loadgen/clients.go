@@ -45,12 +45,11 @@ func openClients(ctx context.Context, c Config) (*clientSet, error) {
 	if err := checkFileLimit(c, openFilesLimit()); err != nil {
 		return nil, err
 	}
-	clients := &clientSet{}
 	observer, err := c.Connect(holdfast.WithLeaderFollowing(!c.NoFollowLeader))
 	if err != nil {
 		return nil, err
 	}
-	clients.observer = observer
+	clients := &clientSet{observer: observer}
 	leader, err := leaderURL(ctx, observer, c)
 	if err != nil {
 		clients.close()

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -112,7 +114,7 @@ func (c Config) Validate() error {
 	case Hot, ManyHot, Hold:
 		atLeastOne["--locks"] = c.Locks
 	}
-	for _, flag := range sortedKeys(atLeastOne) {
+	for _, flag := range slices.Sorted(maps.Keys(atLeastOne)) {
 		if atLeastOne[flag] < 1 {
 			return fmt.Errorf("%s must be at least 1", flag)
 		}

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -69,16 +70,9 @@ type recorder struct {
 type shard struct {
 	r *recorder
 
-	mu        sync.Mutex
-	latency   [numOpKinds]*hdrhistogram.Histogram // operations scheduled to start in the window
-	delay     *hdrhistogram.Histogram             // open loop: actual minus intended start time
-	completed [numOpKinds]int64                   // operations completed in the window
-	granted   int64                               // includes warm-up and drain, as do the counters below
-	released  int64
-	lost      int64
-	errors    map[string]int64
-	firstErr  error
-	sample    sample
+	mu sync.Mutex
+	totals
+	sample sample
 }
 
 // sample holds the measurements since the last call to takeSample.
@@ -91,12 +85,7 @@ type sample struct {
 func newRecorder(w *window, clients int) *recorder {
 	r := &recorder{window: w}
 	for range min(clients, maxShards) {
-		s := &shard{r: r, delay: newHistogram(precision), errors: make(map[string]int64)}
-		s.sample.acquire = newHistogram(samplePrecision)
-		for k := range s.latency {
-			s.latency[k] = newHistogram(precision)
-		}
-		r.shards = append(r.shards, s)
+		r.shards = append(r.shards, &shard{r: r, totals: newTotals(), sample: sample{acquire: newHistogram(samplePrecision)}})
 	}
 	return r
 }
@@ -146,9 +135,7 @@ func (s *shard) recordError(err error) {
 	defer s.mu.Unlock()
 	s.errors[reason]++
 	s.sample.errors++
-	if s.firstErr == nil {
-		s.firstErr = err
-	}
+	s.firstErr = cmp.Or(s.firstErr, err)
 }
 
 // recordLost counts a lock that was lost before its release.
@@ -173,20 +160,26 @@ func reasonOf(err error) string {
 
 // totals is the sum of all shards.
 type totals struct {
-	latency           [numOpKinds]*hdrhistogram.Histogram
-	delay             *hdrhistogram.Histogram
-	completed         [numOpKinds]int64
-	granted, released int64
-	lost              int64
-	errors            map[string]int64
-	firstErr          error
+	latency   [numOpKinds]*hdrhistogram.Histogram // operations scheduled to start in the window
+	delay     *hdrhistogram.Histogram             // open loop: actual minus intended start time
+	completed [numOpKinds]int64                   // operations completed in the window
+	granted   int64                               // includes warm-up and drain, as do the counters below
+	released  int64
+	lost      int64
+	errors    map[string]int64
+	firstErr  error
 }
 
-func (r *recorder) totals() totals {
+func newTotals() totals {
 	t := totals{delay: newHistogram(precision), errors: make(map[string]int64)}
 	for k := range t.latency {
 		t.latency[k] = newHistogram(precision)
 	}
+	return t
+}
+
+func (r *recorder) totals() totals {
+	t := newTotals()
 	for _, s := range r.shards {
 		s.mu.Lock()
 		t.delay.Merge(s.delay)
@@ -200,9 +193,7 @@ func (r *recorder) totals() totals {
 		for reason, n := range s.errors {
 			t.errors[reason] += n
 		}
-		if t.firstErr == nil {
-			t.firstErr = s.firstErr
-		}
+		t.firstErr = cmp.Or(t.firstErr, s.firstErr)
 		s.mu.Unlock()
 	}
 	return t

@@ -1,12 +1,9 @@
 package loadgen
 
 import (
-	"cmp"
-	"maps"
 	"math"
 	"runtime"
 	"runtime/metrics"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -170,5 +167,3 @@ func (s sample) report(number int) Second {
 
 func round1(f float64) float64 { return math.Round(f*10) / 10 }
 func round3(f float64) float64 { return math.Round(f*1000) / 1000 }
-
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

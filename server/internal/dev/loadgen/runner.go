@@ -265,10 +265,8 @@ func (r *Report) checkSaturation() {
 
 // sleepUntil sleeps until at. It returns false if ctx is done first.
 func sleepUntil(ctx context.Context, at time.Time) bool {
-	timer := time.NewTimer(time.Until(at))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(time.Until(at)):
 		return true
 	case <-ctx.Done():
 		return false

@@ -32,15 +32,14 @@ func startWatcher(ctx context.Context, client *holdfast.Client, checkers map[str
 	for name := range checkers {
 		w.done.Go(func() { w.read(watchCtx, client, name, established) })
 	}
-	timeout := time.NewTimer(watchStartTimeout)
-	defer timeout.Stop()
+	timeout := time.After(watchStartTimeout)
 	for range checkers {
 		select {
 		case <-established:
 		case <-ctx.Done():
 			w.stop()
 			return nil, ctx.Err()
-		case <-timeout.C:
+		case <-timeout:
 			w.stop()
 			return nil, &holdfast.Error{Reason: holdfast.ErrUnavailable, Message: "timed out starting the lock watch"}
 		}

@@ -3,6 +3,7 @@ package certstore
 import (
 	"crypto/x509"
 	"fmt"
+	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -33,12 +34,7 @@ func (ids Identities) Match(cert *x509.Certificate) bool {
 		if !strings.Contains(pattern, "://") {
 			return slices.ContainsFunc(cert.DNSNames, func(name string) bool { return matchDNSName(pattern, name) })
 		}
-		for _, uri := range cert.URIs {
-			if matchGlob(pattern, uri.String()) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(cert.URIs, func(uri *url.URL) bool { return matchGlob(pattern, uri.String()) })
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,12 +73,7 @@ func isSimpleName(s string) bool {
 func chainsExpiry(chains [][]*x509.Certificate) time.Time {
 	var latest time.Time
 	for _, chain := range chains {
-		expiry := chain[0].NotAfter
-		for _, issuer := range chain[1:] {
-			if issuer.NotAfter.Before(expiry) {
-				expiry = issuer.NotAfter
-			}
-		}
+		expiry := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 		if expiry.After(latest) {
 			latest = expiry
 		}
