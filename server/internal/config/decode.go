@@ -130,23 +130,12 @@ func convert(from, to reflect.Type, value any) (any, error) {
 	case to.Kind() == reflect.String && from.Kind() != reflect.String:
 		return nil, errors.New("must be a string; quote values that look like numbers or booleans")
 	case to.Kind() == reflect.Slice && from.Kind() == reflect.String:
-		value = splitList(text)
+		value = parse.List(text)
 	}
 	if err != nil {
 		return nil, cmp.Or(parse.Text(text), errors.New("must be "+want))
 	}
 	return value, nil
-}
-
-func splitList(text string) []string {
-	items := []string{}
-	for item := range strings.SplitSeq(text, ",") {
-		item = strings.TrimSpace(item)
-		if item != "" {
-			items = append(items, item)
-		}
-	}
-	return items
 }
 
 // checkKeys rejects the keys in value that t does not define, and blank strings. path is the full key of value.

@@ -122,16 +122,14 @@ func newScenarioCommand(env *cmdutil.Env, s benchScenario) *cobra.Command {
 	c := loadgen.Default(s.scenario)
 	cmd := &cobra.Command{
 		Use: string(s.scenario), Aliases: s.aliases, Short: s.short, Long: s.long, Example: s.example, Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, cmd *cobra.Command, _ []string) error {
 			if err := c.Validate(); err != nil {
 				return exit.Usagef(cmd.CommandPath()+" --help", "%v", err)
 			}
 			cmdutil.SetGCPercent()
 			runtime.MemProfileRate = 0 // avoid the overhead of heap sampling
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			return runBench(ctx, env, c)
-		},
+		}),
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&c.Clients, "clients", c.Clients, "number of clients, each with its own session")

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/promotion"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
@@ -133,18 +134,14 @@ func formatHealth(res *holdfastv1.GetStatusResponse) string {
 	if !res.GetHealthy() {
 		return "cannot commit"
 	}
-	voters, unreachable := 0, 0
+	unreachable := 0
 	for _, m := range res.GetMembers() {
-		if m.GetRole() == holdfastv1.MemberRole_MEMBER_ROLE_LEARNER {
-			continue
-		}
-		voters++
-		if !m.GetReachable() {
+		if m.GetRole() != holdfastv1.MemberRole_MEMBER_ROLE_LEARNER && !m.GetReachable() {
 			unreachable++
 		}
 	}
 	if unreachable == 0 {
 		return "healthy"
 	}
-	return fmt.Sprintf("healthy, but %d of %d voters are unreachable", unreachable, voters)
+	return fmt.Sprintf("healthy, but %d of %d voters are unreachable", unreachable, promotion.CountVoters(res))
 }

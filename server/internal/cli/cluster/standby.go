@@ -46,12 +46,10 @@ See docs/guides/disaster-recovery.md.`,
 		Example: `  holdfast standby promote --dry-run
   holdfast standby promote --grace 1m
   holdfast standby promote --exclude dr2,dr3`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, _ []string) error {
 			req.Grace = durationpb.New(grace)
 			return promote(ctx, env, req, wait, allowFutureEpoch)
-		},
+		}),
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&grace, "grace", recovery.DefaultGrace, "time without grants; use the longest session TTL plus lock delay")

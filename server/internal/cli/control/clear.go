@@ -23,11 +23,9 @@ can run again. Current holders are not affected. Clearing a minimum hold also en
 shorter lock delay of the same grant, so make sure that its holder has stopped.`,
 		Example: `  holdfast clear cron/report`,
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, args []string) error {
 			return clearTombstones(ctx, env, args[0], lockDelays)
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&lockDelays, "lock-delays", false, "also clear lock delays, although their holders may still be running")
 	return cmd

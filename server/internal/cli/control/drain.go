@@ -32,7 +32,7 @@ type drain struct {
 }
 
 func (d *drain) list(ctx context.Context) (*holdfastv1.ListLocksResponse, error) {
-	return d.FetchLocks(ctx, &holdfastv1.ListLocksRequest{Namespace: d.Namespace, Prefix: d.prefix}, 0)
+	return d.FetchLocks(ctx, &holdfastv1.ListLocksRequest{Namespace: d.Namespace, Prefix: d.prefix})
 }
 
 // run asks the holders. If the request has a deadline, it fails unless that ends everything which blocks the prefix.

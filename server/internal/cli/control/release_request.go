@@ -31,7 +31,7 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 		Example: `  holdfast request-release db --reason "schema migration" --revoke-after 2m --wait
   holdfast request-release --grant 1799049600250035-7301948265530412877`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("revoke-after") && revokeAfter == 0 {
 				return exit.Usagef("to end a grant immediately, use: holdfast revoke grant", "--revoke-after must be at least 100ms")
 			}
@@ -39,8 +39,6 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 				return exit.Usagef("", "--wait needs --revoke-after, and PREFIX or --all")
 			}
 			request.Namespace, request.RevokeAfter = env.Namespace, cmdutil.OptionalDuration(revokeAfter)
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			if !cmd.Flags().Changed("grant") {
 				prefix, err := prefixArgument(args, all)
 				if err != nil {
@@ -69,7 +67,7 @@ lists what would still block PREFIX after the deadline, and then exits with 1. W
 				return err
 			}
 			return left.err(successorSummary)
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "ask every holder in the namespace")
 	cmd.Flags().StringVar(&grant, "grant", "", "ask only the holder of this grant `reference`")

@@ -64,8 +64,8 @@ command lists them and exits with 1.`,
 				return previewRevoke(cmd.Context(), env, id, 0)
 			}
 			preview, previewErr := fetchPreview(cmd.Context(), env, id, 0)
-			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true,
-				cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).RevokeSession, &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: env.Namespace, Reason: reason})))
+			request := &holdfastv1.RevokeSessionRequest{SessionId: id, Namespace: env.Namespace, Reason: reason}
+			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true, cmdutil.TolerateAlreadyEnded((*cmdutil.Node).RevokeSession, request))
 			if err != nil {
 				return err
 			}
@@ -83,10 +83,8 @@ command lists them and exits with 1.`,
 }
 
 func revokeGrant(ctx context.Context, env *cmdutil.Env, grant holdfast.GrantRef, reason string) error {
-	res, err := cmdutil.InvokeFunc(ctx, env, true,
-		cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).RevokeGrant, &holdfastv1.RevokeGrantRequest{
-			GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, Reason: reason,
-		})))
+	request := &holdfastv1.RevokeGrantRequest{GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, Reason: reason}
+	res, err := cmdutil.InvokeFunc(ctx, env, true, cmdutil.TolerateAlreadyEnded((*cmdutil.Node).RevokeGrant, request))
 	if err != nil {
 		return err
 	}

@@ -30,11 +30,9 @@ Locks above and below NAME are not revoked. If they still block it, or a confirm
 replaced by another, the command lists them and exits with 1.`,
 		Example: `  holdfast revoke lock nightly-report --dry-run
   holdfast revoke lock nightly-report --reason "stuck since noon"`,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, args []string) error {
 			return revokeLock(ctx, env, args[0], *reason, dryRun)
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show who would lose locks and who would be next")
 	env.AddYesFlag(cmd)

@@ -29,17 +29,15 @@ If the principal still has a session, a minimum hold or a lock delay afterwards,
 command lists them and exits with 1.`,
 		Example: `  holdfast revoke principal token:billing --all-namespaces --reason "token leaked"`,
 		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, args []string) error {
 			if err := cmdutil.CheckSubjects("principal", args[0]); err != nil {
 				return err
 			}
 			if !cmdutil.IsPrincipal(args[0]) {
 				return exit.Usagef("use a principal that 'holdfast sessions' shows, such as token:billing", "invalid principal %q", args[0])
 			}
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			return revokePrincipal(ctx, env, args[0], all, *reason)
-		},
+		}),
 	}
 	cmdutil.AddAllNamespacesFlag(cmd, &all)
 	env.AddYesFlag(cmd)
@@ -152,7 +150,7 @@ func sessionsOf(ctx context.Context, env *cmdutil.Env, principal, namespace stri
 // revoked grants (HF-2.3a), because they may leave lock delays.
 func addRemainsOf(ctx context.Context, env *cmdutil.Env, left *remaining, principal, namespace string) error {
 	for {
-		listed, err := env.FetchLocks(ctx, &holdfastv1.ListLocksRequest{Namespace: namespace}, 0)
+		listed, err := env.FetchLocks(ctx, &holdfastv1.ListLocksRequest{Namespace: namespace})
 		if err != nil {
 			return err
 		}
@@ -188,8 +186,7 @@ func isAllowed(ctx context.Context, env *cmdutil.Env, action policy.Action, name
 func revokeSessions(ctx context.Context, env *cmdutil.Env, sessions []*holdfastv1.SessionInfo, reason string) error {
 	for _, s := range sessions {
 		request := &holdfastv1.RevokeSessionRequest{SessionId: s.GetSessionId(), Namespace: s.GetNamespace(), Reason: reason}
-		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout,
-			cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).RevokeSession, request)))
+		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout, cmdutil.TolerateAlreadyEnded((*cmdutil.Node).RevokeSession, request))
 		switch rejection := apierror.Detail(err).GetReason(); {
 		case err == nil:
 			_ = env.PrintResult(s, "%s session=%d namespace=%s", revokedOrEnded(res.GetStamp()), s.GetSessionId(), s.GetNamespace()) // the root command reports write errors

@@ -62,7 +62,7 @@ PREFIX matches whole segments: 'ls a/b' lists a/b and a/b/c, but not a/bc.`,
 // noteCover points out what blocks a prefix from above. A caller that may list only some names below the
 // prefix cannot read it, and gets just the list.
 func noteCover(ctx context.Context, list *cmdutil.Listing, namespace, prefix string) {
-	res, err := getLock(ctx, list.Env, namespace, prefix, list.Stale)
+	res, err := cmdutil.Invoke(ctx, list.Env, true, (*cmdutil.Node).GetLock, &holdfastv1.GetLockRequest{Name: prefix, Namespace: namespace, Stale: list.Stale})
 	if err == nil && len(res.GetLock().GetCoveredBy()) > 0 {
 		var text strings.Builder
 		printCover(&text, res.GetLock())
@@ -113,7 +113,8 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 		Example: `  holdfast get orders/42`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			res, err := getLock(cmd.Context(), env, env.Namespace, args[0], stale)
+			request := &holdfastv1.GetLockRequest{Name: args[0], Namespace: env.Namespace, Stale: stale}
+			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).GetLock, request)
 			if err != nil {
 				return err
 			}
@@ -129,11 +130,6 @@ func newGetCommand(env *cmdutil.Env) *cobra.Command {
 	}
 	cmdutil.AddStaleFlag(cmd, &stale)
 	return cmd
-}
-
-func getLock(ctx context.Context, env *cmdutil.Env, namespace, name string, stale bool) (*holdfastv1.GetLockResponse, error) {
-	request := &holdfastv1.GetLockRequest{Name: name, Namespace: namespace, Stale: stale}
-	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, request)
 }
 
 // printCover prints what blocks a name from above, if anything does.

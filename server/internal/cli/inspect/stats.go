@@ -72,7 +72,7 @@ namespace has just moved.`,
 				return err
 			}
 			request.IncludeSeries = series
-			resp, err := fetchStats(cmd.Context(), env, request)
+			resp, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).GetStats, request)
 			if err != nil {
 				return err
 			}
@@ -82,10 +82,6 @@ namespace has just moved.`,
 	flags.register(cmd, 5*time.Minute)
 	cmd.Flags().BoolVar(&series, "series", false, "include a time series")
 	return cmd
-}
-
-func fetchStats(ctx context.Context, env *cmdutil.Env, request *holdfastv1.GetStatsRequest) (*holdfastv1.GetStatsResponse, error) {
-	return cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetStats, request)
 }
 
 func newTopCommand(env *cmdutil.Env) *cobra.Command {
@@ -102,12 +98,10 @@ the command keeps running through an outage.`,
 		Example: `  holdfast top
   holdfast top orders --interval 10s --count 6 > orders.txt`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, args []string) error {
 			if interval < minTopInterval {
 				return exit.Usagef("for example --interval 2s", "--interval %s: must be at least %s", interval, minTopInterval)
 			}
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			request, err := flags.request(ctx, env, args)
 			if err == nil {
 				err = runTop(ctx, env, request, interval, count)
@@ -116,7 +110,7 @@ the command keeps running through an outage.`,
 				return err
 			}
 			return nil // Ctrl-C is the normal way to stop
-		},
+		}),
 	}
 	flags.register(cmd, time.Minute)
 	cmd.Flags().DurationVar(&interval, "interval", 2*time.Second, "time between refreshes")
@@ -126,7 +120,7 @@ the command keeps running through an outage.`,
 
 func runTop(ctx context.Context, env *cmdutil.Env, request *holdfastv1.GetStatsRequest, interval time.Duration, count uint) error {
 	for n := uint(1); ; n++ {
-		resp, err := fetchStats(ctx, env, request)
+		resp, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetStats, request)
 		switch {
 		case err == nil:
 			if err := printFrame(env, resp); err != nil || n == count {

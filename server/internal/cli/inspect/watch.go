@@ -33,16 +33,14 @@ later run. The command fails with COMPACTED if that position is no longer retain
 		Example: `  holdfast watch
   holdfast watch orders --output json | jq -r 'select(.kind=="LOCK_EVENT_KIND_GRANTED").token'`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, args []string) error {
 			request := &holdfastv1.WatchLocksRequest{Namespace: env.Namespace, Prefix: cmdutil.PrefixArgument(args), Cursor: cursor}
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			err := runWatch(ctx, env, request, count, streamIdleTimeout)
 			if ctx.Err() != nil && (err == nil || errors.Is(err, context.Canceled)) {
 				return nil // Ctrl-C is the normal way to stop
 			}
 			return err
-		},
+		}),
 	}
 	cmd.Flags().StringVar(&cursor, "cursor", "", "resume after the event with this cursor")
 	cmd.Flags().IntVar(&count, "count", 0, "exit after this many events (default: run until interrupted)")

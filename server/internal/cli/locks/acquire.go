@@ -104,7 +104,7 @@ To run a command under a lock that is renewed automatically, use 'holdfast lock'
   holdfast acquire orders/42 stock/7 --wait 5s     # both or neither
   grant=$(holdfast acquire orders/42 -o json | jq -r .ref)`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, names []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, cmd *cobra.Command, names []string) error {
 			mode, err := f.parsedMode()
 			if err != nil {
 				return err
@@ -113,10 +113,8 @@ To run a command under a lock that is renewed automatically, use 'holdfast lock'
 				f.metadata = cmdutil.ProcessMetadata("acquire")
 			}
 			request := f.request(env, names, mode)
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			return runAcquire(ctx, env, request)
-		},
+		}),
 	}
 	f.register(env, cmd, "maximum time to wait for the lock, up to 24h (default: try once)")
 	return cmd
@@ -179,8 +177,7 @@ func acquireWithRetry(ctx context.Context, env *cmdutil.Env, request *holdfastv1
 	deadline := time.Now().Add(wait)
 	for {
 		request.Nonce = newNonce()
-		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout+wait,
-			cmdutil.Bind((*cmdutil.Node).Acquire, request))
+		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout+wait, cmdutil.Bind((*cmdutil.Node).Acquire, request))
 		if ctx.Err() != nil {
 			withdraw(env, request)
 		}
@@ -199,8 +196,7 @@ func acquireWithRetry(ctx context.Context, env *cmdutil.Env, request *holdfastv1
 // when a call is aborted, but it keeps a grant made before the abort. Resending the request with
 // the same nonce reveals that grant.
 func withdraw(env *cmdutil.Env, request *holdfastv1.AcquireRequest) {
-	res, err := cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout,
-		cmdutil.Bind((*cmdutil.Node).Acquire, request))
+	res, err := cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout, cmdutil.Bind((*cmdutil.Node).Acquire, request))
 	if err != nil || res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
 		return
 	}

@@ -62,8 +62,7 @@ namespace. To take a lock away from another client, use 'revoke'.`,
 				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, RequestId: newRequestID(),
 				WaiveMinHold: waive,
 			}
-			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true,
-				cmdutil.TolerateAlreadyEnded(cmdutil.Bind((*cmdutil.Node).Release, request)))
+			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true, cmdutil.TolerateAlreadyEnded((*cmdutil.Node).Release, request))
 			if err != nil {
 				return err
 			}

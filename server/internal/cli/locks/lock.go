@@ -245,13 +245,12 @@ func waitUntilSignal(ctx context.Context, env *cmdutil.Env, client *holdfast.Cli
 		h, err := lock.Acquire(ctx, f.sdkOptions()...)
 		results <- result{h, err}
 	}()
-	notice := time.NewTimer(cmdutil.RetryNoticeDelay / 4)
-	defer notice.Stop()
+	notice := time.After(cmdutil.RetryNoticeDelay / 4)
 	for {
 		select {
 		case r := <-results:
 			return r.h, r.err
-		case <-notice.C:
+		case <-notice:
 			go noticeOnce.Do(func() { printWaitNotice(ctx, env, names) })
 		case sig := <-signals:
 			err := exitOnSignal(sig)
@@ -334,6 +333,5 @@ func releaseLock(env *cmdutil.Env, h lockHandle, name string) {
 // (HF-28.2). If that fails, the minimum hold applies.
 func waiveMinHold(env *cmdutil.Env, h *holdfast.Handle) {
 	request := &holdfastv1.ReleaseRequest{GrantId: h.Ref().GrantID, SessionId: h.Ref().SessionID, Namespace: env.Namespace, WaiveMinHold: true}
-	_, _ = cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout,
-		cmdutil.Bind((*cmdutil.Node).Release, request))
+	_, _ = cmdutil.CallWithRetry(context.Background(), env, withdrawTimeout, cmdutil.Bind((*cmdutil.Node).Release, request))
 }

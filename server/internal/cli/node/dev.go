@@ -13,6 +13,7 @@ import (
 	"os/signal"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -225,16 +226,15 @@ func startDemo(ctx context.Context, env *cmdutil.Env, cluster *devcluster.Cluste
 		options = append(options, holdfast.WithAuthTokenFile(c.AdminTokenFile))
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
+	var running sync.WaitGroup
+	running.Go(func() {
 		if err := demo.Run(ctx, options...); err != nil {
 			fmt.Fprintf(env.Stderr, "cannot run the demo: %v\n", err)
 		}
-	}()
+	})
 	return func() {
 		cancel()
-		<-done
+		running.Wait()
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -120,10 +119,6 @@ func listAuditRecords(ctx context.Context, env *cmdutil.Env, req *holdfastv1.Lis
 }
 
 func auditRow(r *holdfastv1.AuditRecord) []string {
-	var when string
-	if r.GetTime() != nil {
-		when = r.GetTime().AsTime().Format(time.RFC3339)
-	}
 	var locks, details []string
 	for _, l := range r.GetLocks() {
 		amount := l.GetMode()
@@ -150,7 +145,8 @@ func auditRow(r *holdfastv1.AuditRecord) []string {
 		}
 		details = append(details, string(text))
 	}
-	return []string{when, r.GetPrincipal(), r.GetAction(), r.GetResult(), r.GetNamespace(), strings.Join(locks, ", "), strings.Join(details, " ")}
+	return []string{formatTimestamp(r.GetTime()), r.GetPrincipal(), r.GetAction(), r.GetResult(), r.GetNamespace(),
+		strings.Join(locks, ", "), strings.Join(details, " ")}
 }
 
 func newAuditCheckpointCommand(env *cmdutil.Env) *cobra.Command {
@@ -162,14 +158,12 @@ the nodes cannot change them. 'holdfast audit verify' then detects if a log was 
 or rewritten up to this point. If a node fails, the other nodes' checkpoints are still printed.`,
 		Example: `  holdfast audit checkpoint >> checkpoints.jsonl`,
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: cmdutil.Interruptible(func(ctx context.Context, _ *cobra.Command, _ []string) error {
 			nodes, err := env.Nodes()
 			if err != nil {
 				return err
 			}
 			var failure error
-			ctx, stop := cmdutil.CancelOnInterrupt(cmd.Context())
-			defer stop()
 			for _, node := range nodes {
 				opts := holdfast.CallOptions{Idempotent: true, Only: &node.Node}
 				res, err := cmdutil.CallWithin(ctx, env, env.Timeout, opts, cmdutil.Bind((*cmdutil.Node).GetAuditCheckpoints, &holdfastv1.GetAuditCheckpointsRequest{}))
@@ -185,6 +179,6 @@ or rewritten up to this point. If a node fails, the other nodes' checkpoints are
 				}
 			}
 			return failure
-		},
+		}),
 	}
 }

@@ -28,8 +28,7 @@ func newTokenCommand(env *cmdutil.Env) *cobra.Command {
 clusters. A token that is created with --local in a member works only there.`,
 		Example: `  holdfast auth token create billing --ttl 30d
   holdfast auth token list`,
-	})
-	cmd.AddCommand(newTokenCreateCommand(env), newTokenRevokeCommand(env), &cobra.Command{
+	}, newTokenCreateCommand(env), newTokenRevokeCommand(env), &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List API tokens",

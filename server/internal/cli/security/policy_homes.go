@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -95,13 +96,10 @@ func warnOfOtherHomes(ctx context.Context, env *cmdutil.Env, current, desired *h
 	if directory.GetCluster() == "" {
 		return err
 	}
-	before, invalid := policy.Compile(policyproto.FromProto(current))
-	if invalid != nil {
-		return invalid
-	}
-	after, invalid := policy.Compile(policyproto.FromProto(desired))
-	if invalid != nil {
-		return invalid
+	before, beforeErr := policy.Compile(policyproto.FromProto(current))
+	after, afterErr := policy.Compile(policyproto.FromProto(desired))
+	if err := cmp.Or(beforeErr, afterErr); err != nil {
+		return err
 	}
 	candidates := namedNamespaces(after.Document())
 	for _, e := range directory.GetNamespaces() {

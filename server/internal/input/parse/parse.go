@@ -149,3 +149,15 @@ func Float(s string) (float64, error) {
 	}
 	return x, nil
 }
+
+// List splits a comma-separated list, and drops white space and empty items.
+func List(s string) []string {
+	items := []string{}
+	for item := range strings.SplitSeq(s, ",") {
+		item = strings.TrimSpace(item)
+		if item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}

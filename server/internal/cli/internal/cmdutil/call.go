@@ -86,14 +86,12 @@ func IsDenied(err error) bool {
 	return apierror.Detail(err).GetReason() == holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED
 }
 
-// TolerateAlreadyEnded wraps a call that ends a grant or a session. If an attempt has an unknown
+// TolerateAlreadyEnded is Bind for a call that ends a grant or a session. If an attempt has an unknown
 // outcome and a retry finds the target gone, the call counts as successful.
-func TolerateAlreadyEnded[Res any](
-	do func(context.Context, *Node) (*Res, error),
-) func(context.Context, *Node) (*Res, error) {
+func TolerateAlreadyEnded[Req, Res any](method Method[Req, *Res], request Req) func(context.Context, *Node) (*Res, error) {
 	return func(ctx context.Context, n *Node) (*Res, error) {
 		repeated := holdfast.MayHaveExecuted(ctx)
-		res, err := do(ctx, n)
+		res, err := method(n, ctx, request)
 		reason := apierror.Detail(err).GetReason()
 		if repeated && (reason == holdfastv1.ErrorReason_ERROR_REASON_NOT_HOLDER ||
 			reason == holdfastv1.ErrorReason_ERROR_REASON_SESSION_EXPIRED) {

@@ -21,6 +21,13 @@ type Connection struct {
 
 // Connection validates --endpoints and loads the credentials.
 func (env *Env) Connection() (conn Connection, err error) {
+	if conn, err = env.connectionWithoutToken(); err == nil {
+		conn.Token, err = env.auth.load(conn.Endpoints, env.Stderr)
+	}
+	return conn, err
+}
+
+func (env *Env) connectionWithoutToken() (conn Connection, err error) {
 	if conn.Endpoints, err = baseURLs(env.Endpoints); err != nil {
 		return conn, err
 	}
@@ -30,8 +37,7 @@ func (env *Env) Connection() (conn Connection, err error) {
 	if err := credentials.ValidateTrustedHosts(env.auth.trustedHosts); err != nil {
 		return conn, exit.Usagef("", "--trusted-hosts: %v", err)
 	}
-	conn.Token, err = env.auth.load(conn.Endpoints, env.Stderr)
-	return conn, err
+	return conn, nil
 }
 
 // baseURLs validates endpoints. It accepts the same ones as the SDKs (HF-11.34).
@@ -70,15 +76,9 @@ func (env *Env) connectionOptions(conn Connection) []holdfast.Option {
 // They have no token or client certificate, even if the environment has one.
 func (env *Env) DelegatingOptions() (opts []holdfast.Option, err error) {
 	env.tls.certFile, env.tls.keyFile = "", ""
-	var conn Connection
-	if conn.Endpoints, err = baseURLs(env.Endpoints); err != nil {
+	conn, err := env.connectionWithoutToken()
+	if err != nil {
 		return nil, err
-	}
-	if _, err := env.tls.load(conn.Endpoints); err != nil {
-		return nil, err
-	}
-	if err := credentials.ValidateTrustedHosts(env.auth.trustedHosts); err != nil {
-		return nil, exit.Usagef("", "--trusted-hosts: %v", err)
 	}
 	return env.connectionOptions(conn), nil
 }

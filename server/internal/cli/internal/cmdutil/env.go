@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,7 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 )
 
 // defaultEndpoint is the default client address of `holdfast dev` and `holdfast server`.
@@ -59,13 +59,7 @@ func (env *Env) AddFlags(flags *pflag.FlagSet) {
 }
 
 func endpointsFromEnvironment() []string {
-	var found []string
-	for e := range strings.SplitSeq(os.Getenv("HOLDFAST_ENDPOINTS"), ",") {
-		e = strings.TrimSpace(e)
-		if e != "" {
-			found = append(found, e)
-		}
-	}
+	found := parse.List(os.Getenv("HOLDFAST_ENDPOINTS"))
 	if len(found) == 0 {
 		return []string{defaultEndpoint}
 	}

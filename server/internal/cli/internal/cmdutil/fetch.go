@@ -32,10 +32,10 @@ func (env *Env) EachLockPage(ctx context.Context, request *holdfastv1.ListLocksR
 	}
 }
 
-// FetchLocks returns all pages as one. A limit of 0 means none.
-func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksRequest, limit int) (*holdfastv1.ListLocksResponse, error) {
+// FetchLocks returns all pages as one.
+func (env *Env) FetchLocks(ctx context.Context, request *holdfastv1.ListLocksRequest) (*holdfastv1.ListLocksResponse, error) {
 	var locks []*holdfastv1.Lock
-	all, err := env.EachLockPage(ctx, request, limit, func(page *holdfastv1.ListLocksResponse) error {
+	all, err := env.EachLockPage(ctx, request, 0, func(page *holdfastv1.ListLocksResponse) error {
 		locks = append(locks, page.GetLocks()...)
 		return nil
 	})

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/spf13/cobra"
 )
 
 // CancelOnInterrupt cancels ctx on the first SIGINT or SIGTERM. A second signal kills the process.
@@ -37,5 +39,14 @@ const defaultGCPercent = 400
 func SetGCPercent() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(defaultGCPercent)
+	}
+}
+
+// Interruptible returns a RunE function that passes run a context from CancelOnInterrupt.
+func Interruptible(run func(context.Context, *cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		ctx, stop := CancelOnInterrupt(cmd.Context())
+		defer stop()
+		return run(ctx, cmd, args)
 	}
 }
