@@ -164,9 +164,7 @@ func (c Config) withDefaults() Config {
 	if c.network == nil {
 		c.network = peerport.SystemNetwork{}
 	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
+	c.Logger = cmp.Or(c.Logger, slog.Default())
 	return c
 }
 

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"time"
@@ -72,11 +71,9 @@ func (r *Repository) Restore(ctx context.Context, state *State, opts recovery.Op
 	opts.Reserve = func(ctx context.Context, epoch uint32) error {
 		ctx, cancel := context.WithTimeout(ctx, markerTimeout)
 		defer cancel()
-		err := r.store.Put(ctx, fmt.Sprint(prefix, epoch), func(w io.Writer) error {
-			// The random ID tells this marker from that of another restore of the same state.
-			_, err := fmt.Fprintf(w, "Restore %s of %v reserved epoch %d. Keep this file with the backup.\n%s", rand.Text(), state.Point, epoch, markerFormat)
-			return err
-		})
+		// The random ID tells this marker from that of another restore of the same state.
+		marker := fmt.Appendf(nil, "Restore %s of %v reserved epoch %d. Keep this file with the backup.\n%s", rand.Text(), state.Point, epoch, markerFormat)
+		err := r.putBytes(ctx, fmt.Sprint(prefix, epoch), marker)
 		if errors.Is(err, fs.ErrExist) || errors.Is(err, store.ErrConflict) {
 			return recovery.ErrEpochTaken
 		}

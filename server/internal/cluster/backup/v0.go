@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 )
 
 // markerFormat is the last line of the marker of a restore. Format 0 lacks it.
 const markerFormat = "Format 1\n"
+
+const maxMarkerBytes = 4 << 10
 
 // passV0Recoveries raises the token counter of a state of commit 9e9b5447 above the later recoveries that may have
 // been made by that commit, whose tokens are far above the clock (HF-10.20).
@@ -26,23 +27,13 @@ func (r *Repository) passV0Recoveries(ctx context.Context, state *State) error {
 		if epoch <= state.Base.Epoch {
 			continue
 		}
-		marker, err := r.readMarker(ctx, fmt.Sprint(prefix, epoch))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
+		marker := r.fetch(ctx, Object{Key: fmt.Sprint(prefix, epoch)}, maxMarkerBytes)
+		if marker.err != nil && !errors.Is(marker.err, fs.ErrNotExist) {
+			return marker.err
 		}
-		if !bytes.HasSuffix(marker, []byte(markerFormat)) {
+		if !bytes.HasSuffix(marker.data, []byte(markerFormat)) {
 			state.Table.AssumeV0Recovery(epoch)
 		}
 	}
 	return errors.Join(markedErr, archivedErr)
-}
-
-func (r *Repository) readMarker(ctx context.Context, key string) ([]byte, error) {
-	const maxBytes = 4 << 10
-	object, _, err := r.store.Get(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	defer object.Close()
-	return io.ReadAll(io.LimitReader(object, maxBytes))
 }

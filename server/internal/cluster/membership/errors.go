@@ -51,9 +51,6 @@ func notLeaderError(nodeID string) error {
 	return apierror.Wrap(apierror.New(apierror.NotLeader, nodeID))
 }
 
-// outcomeUnknownError returns the error for a membership change that may have committed.
-func outcomeUnknownError(cause error) error { return apierror.Wrap(router.OutcomeUnknownError(cause)) }
-
 // toAPIError converts an error from a membership change. It returns nil if err is nil.
 func (m *Manager) toAPIError(err error, nodeID string) error {
 	var behind *raftnode.NotCaughtUpError
@@ -79,5 +76,5 @@ func (m *Manager) toAPIError(err error, nodeID string) error {
 	case errors.Is(err, raftnode.ErrNotDone):
 		return changeNotStartedError()
 	}
-	return outcomeUnknownError(err)
+	return apierror.Wrap(router.OutcomeUnknownError(err))
 }

@@ -205,9 +205,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		for _, n := range c.Nodes {
-			n.Kill()
-		}
+		Group{c}.Kill()
 		// A node that was removed while it was down only discovers that during startup.
 		if found, resetErr := c.resetRemoved(); !found {
 			return errors.Join(err, resetErr)

@@ -202,10 +202,7 @@ type connPool struct{ control, data, batches *http.Transport }
 func newPools(n int, c Config) []*connPool {
 	pools := make([]*connPool, n)
 	for i := range pools {
-		pools[i] = &connPool{newTransport(2, c), newTransport(2, c), newTransport(1, c)}
-		for _, t := range []*http.Transport{pools[i].control, pools[i].data, pools[i].batches} {
-			t.DialContext = dialFrom(i)
-		}
+		pools[i] = &connPool{newTransport(2, i, c), newTransport(2, i, c), newTransport(1, i, c)}
 	}
 	return pools
 }
@@ -263,14 +260,14 @@ func deferPortSelection(_, _ string, c syscall.RawConn) error {
 }
 
 // newTransport returns a transport restricted to one HTTP version, with or without TLS.
-func newTransport(version int, c Config) *http.Transport {
+func newTransport(version, pool int, c Config) *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(version == 1)
 	protocols.SetHTTP2(version == 2)
 	protocols.SetUnencryptedHTTP2(version == 2)
 	return &http.Transport{
 		Proxy:               c.Proxy,
-		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		DialContext:         dialFrom(pool),
 		TLSClientConfig:     c.TLS.Clone(),
 		Protocols:           protocols,
 		DisableCompression:  true,

@@ -147,12 +147,10 @@ func (s *shard) recordLost() {
 
 // reasonOf returns the key for err in Report.Errors.
 func reasonOf(err error) string {
-	var e *holdfast.Error
-	var lost *holdfast.LostError
-	switch {
-	case errors.As(err, &lost):
+	if lost, ok := errors.AsType[*holdfast.LostError](err); ok {
 		return "LOST_" + string(lost.Reason)
-	case errors.As(err, &e):
+	}
+	if e, ok := errors.AsType[*holdfast.Error](err); ok {
 		return string(e.Reason)
 	}
 	return "OTHER"
