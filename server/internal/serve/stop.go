@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
+	"net/http"
 
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -58,15 +59,11 @@ func (s *Server) transferLeadership(ctx context.Context) {
 
 // drainHTTP shuts down the HTTP servers, waiting for in-flight requests until ctx ends.
 func (s *Server) drainHTTP(ctx context.Context) {
-	var wg sync.WaitGroup
-	for _, server := range s.httpServers {
-		wg.Go(func() {
-			if server.Shutdown(ctx) != nil {
-				_ = server.Close()
-			}
-		})
-	}
-	wg.Wait()
+	parallel.Each(s.httpServers, func(server *http.Server) {
+		if server.Shutdown(ctx) != nil {
+			_ = server.Close()
+		}
+	})
 }
 
 // Kill stops the node without draining or transferring leadership. Tests use it to simulate a

@@ -43,6 +43,7 @@ var layers = []string{
 	"internal/age",
 	"internal/wallclock",
 	"internal/sleep",
+	"internal/parallel",
 	"internal/fsutil",
 	"internal/failpoint",
 	"internal/poll",

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 )
 
 // leaderStatusTimeout allows for a leader that waits 500 ms for an unresponsive member.
@@ -84,17 +85,13 @@ func findLeader(ctx context.Context, env *cmdutil.Env) (node *cmdutil.Node, stat
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaderStatusTimeout)
 	defer cancel()
-	var wg sync.WaitGroup
 	var first sync.Once
-	for _, n := range nodes {
-		wg.Go(func() {
-			if other, err := n.GetStatus(ctx, &holdfastv1.GetStatusRequest{}); err == nil && other.GetLeaderId() == other.GetNodeId() {
-				first.Do(func() { node, status = n, other })
-				cancel()
-			}
-		})
-	}
-	wg.Wait()
+	parallel.Each(nodes, func(n *cmdutil.Node) {
+		if other, err := n.GetStatus(ctx, &holdfastv1.GetStatusRequest{}); err == nil && other.GetLeaderId() == other.GetNodeId() {
+			first.Do(func() { node, status = n, other })
+			cancel()
+		}
+	})
 	return node, status, nil
 }
 

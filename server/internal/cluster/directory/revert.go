@@ -10,6 +10,7 @@ import (
 	"time"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 )
 
 // A directory cluster whose disks were all reverted has forgotten decisions that its members have acted on (HF-31.17).
@@ -38,30 +39,24 @@ func (n *Node) confirmDirectory(ctx context.Context, s state) error {
 // inquire returns the reports of the members that respond in time. It calls all endpoints at once, so that a dead node
 // does not hide its cluster. The settings may list members that the stored directory has forgotten.
 func (n *Node) inquire(ctx context.Context, s state) reports {
-	var (
-		mu    sync.Mutex
-		calls sync.WaitGroup
-		all   = reports{}
-	)
+	var mu sync.Mutex
+	all := reports{}
 	names := slices.Concat(sortedKeys(n.Clusters), sortedKeys(s.dir.GetClusters()))
 	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
+	parallel.Each(slices.Compact(names), func(name string) {
 		if name == s.Name {
-			continue
+			return
 		}
 		endpoints := n.Clusters[name]
 		if endpoints == nil {
 			endpoints = s.dir.GetClusters()[name].GetEndpoints()
 		}
-		calls.Go(func() {
-			if report := n.inspectAny(ctx, endpoints, &dirv1.InspectRequest{Name: name, Pinned: s.dir.GetClusters()[name].GetPinned()}); report != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				all[name] = report
-			}
-		})
-	}
-	calls.Wait()
+		if report := n.inspectAny(ctx, endpoints, &dirv1.InspectRequest{Name: name, Pinned: s.dir.GetClusters()[name].GetPinned()}); report != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			all[name] = report
+		}
+	})
 	return all
 }
 
@@ -69,20 +64,14 @@ func (n *Node) inquire(ctx context.Context, s state) reports {
 func (n *Node) inspectAny(ctx context.Context, endpoints []string, request *dirv1.InspectRequest) *dirv1.InspectResponse {
 	ctx, cancel := context.WithTimeout(ctx, inquiryTimeout)
 	defer cancel()
-	var (
-		calls sync.WaitGroup
-		first atomic.Pointer[dirv1.InspectResponse]
-	)
-	for _, endpoint := range endpoints {
-		calls.Go(func() {
-			reply, err := n.Transport.Call(ctx, []string{endpoint}, request)
-			if report, ok := reply.(*dirv1.InspectResponse); ok && err == nil {
-				first.CompareAndSwap(nil, report)
-				cancel()
-			}
-		})
-	}
-	calls.Wait()
+	var first atomic.Pointer[dirv1.InspectResponse]
+	parallel.Each(endpoints, func(endpoint string) {
+		reply, err := n.Transport.Call(ctx, []string{endpoint}, request)
+		if report, ok := reply.(*dirv1.InspectResponse); ok && err == nil {
+			first.CompareAndSwap(nil, report)
+			cancel()
+		}
+	})
 	return first.Load()
 }
 

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
@@ -86,22 +87,15 @@ func (d *Doctor) disks(s *sample) []*peerv1.DiskReport {
 }
 
 // dialMembers skips the pairs of gateways, which exchange no locks and may be many.
-func (d *Doctor) dialMembers(ctx context.Context) (results []*peerv1.DialResult) {
+func (d *Doctor) dialMembers(ctx context.Context) []*peerv1.DialResult {
 	self := raftnode.Member{ID: d.config.Node.ID()}
-	var wg sync.WaitGroup
-	for _, m := range d.config.Node.Members() {
-		if m.ID == self.ID || m.Kind() == datadir.Gateway && self.Kind() == datadir.Gateway {
-			continue
-		}
-		result := &peerv1.DialResult{NodeId: m.ID}
-		results = append(results, result)
-		wg.Go(func() {
-			rejected, err := d.config.Port.Probe(ctx, m.ID, d.config.Peers.Address(m))
-			result.Rejected, result.Error = rejected, errorText(err)
-		})
-	}
-	wg.Wait()
-	return results
+	targets := slices.DeleteFunc(d.config.Node.Members(), func(m raftnode.Member) bool {
+		return m.ID == self.ID || m.Kind() == datadir.Gateway && self.Kind() == datadir.Gateway
+	})
+	return parallel.Map(targets, func(m raftnode.Member) *peerv1.DialResult {
+		rejected, err := d.config.Port.Probe(ctx, m.ID, d.config.Peers.Address(m))
+		return &peerv1.DialResult{NodeId: m.ID, Rejected: rejected, Error: errorText(err)}
+	})
 }
 
 func (d *Doctor) readFiles(ctx context.Context) *peerv1.FileReport {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -17,6 +16,7 @@ import (
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/membership"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
@@ -68,13 +68,7 @@ func (r *Rotator) Cluster(ctx context.Context, rotate bool) *v1.EncryptionStatus
 	defer cancel()
 	// A stale configuration could omit a new member that still needs an old key.
 	staleErr := r.confirmMembers(ctx)
-	all := r.node.Members()
-	reports := make([]*v1.MemberEncryption, len(all))
-	var wg sync.WaitGroup
-	for i, m := range all {
-		wg.Go(func() { reports[i] = r.member(ctx, m, rotate) })
-	}
-	wg.Wait()
+	reports := parallel.Map(r.node.Members(), func(m raftnode.Member) *v1.MemberEncryption { return r.member(ctx, m, rotate) })
 	slices.SortFunc(reports, func(a, b *v1.MemberEncryption) int { return cmp.Compare(a.GetNodeId(), b.GetNodeId()) })
 	if staleErr != nil || slices.ContainsFunc(reports, rotationPending) {
 		return &v1.EncryptionStatus{Members: reports}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"net"
 	"slices"
-	"sync"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
@@ -55,15 +55,11 @@ func (m *Manager) memberAddresses() (addrs []string) {
 // searchMembers periodically looks for unreachable members at other addresses.
 func (m *Manager) searchMembers(ctx context.Context) {
 	sleep.Repeat(ctx, pollInterval, func() {
-		var wg sync.WaitGroup
-		for _, candidate := range m.searchAddresses() {
-			wg.Go(func() {
-				for _, address := range resolve(ctx, candidate) {
-					wg.Go(func() { _, _ = m.describePeer(ctx, m.peers.unpooledClient(address)) }) // records the address
-				}
+		parallel.Each(m.searchAddresses(), func(candidate string) {
+			parallel.Each(resolve(ctx, candidate), func(address string) {
+				_, _ = m.describePeer(ctx, m.peers.unpooledClient(address)) // records the address
 			})
-		}
-		wg.Wait()
+		})
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
@@ -59,21 +60,15 @@ func (m *Manager) greet(ctx context.Context, addresses []string) (accepted []str
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, entry := range addresses {
-		wg.Go(func() {
-			for _, address := range resolve(ctx, entry) {
-				wg.Go(func() {
-					if conn, err := m.port.DialContext(ctx, "tcp", address); err == nil {
-						_ = conn.Close()
-						mu.Lock()
-						defer mu.Unlock()
-						accepted = append(accepted, address)
-					}
-				})
+	parallel.Each(addresses, func(entry string) {
+		parallel.Each(resolve(ctx, entry), func(address string) {
+			if conn, err := m.port.DialContext(ctx, "tcp", address); err == nil {
+				_ = conn.Close()
+				mu.Lock()
+				defer mu.Unlock()
+				accepted = append(accepted, address)
 			}
 		})
-	}
-	wg.Wait()
+	})
 	return accepted
 }

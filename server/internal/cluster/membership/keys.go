@@ -11,6 +11,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/catalog"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
+	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
@@ -83,17 +85,13 @@ func (m *Manager) surveyKeys(ctx context.Context) map[string]certstore.Key {
 	defer cancel()
 	seen := map[string]certstore.Key{m.node.ID(): m.config.Keys.OwnKey()}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, member := range m.otherMembers() {
-		wg.Go(func() {
-			if key, err := m.port.KeyOf(ctx, member.ID, m.peers.Address(member)); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				seen[member.ID] = key
-			}
-		})
-	}
-	wg.Wait()
+	parallel.Each(m.otherMembers(), func(member raftnode.Member) {
+		if key, err := m.port.KeyOf(ctx, member.ID, m.peers.Address(member)); err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			seen[member.ID] = key
+		}
+	})
 	return seen
 }
 

@@ -2,10 +2,11 @@ package membership
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"time"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -32,23 +33,20 @@ func (m *Manager) poll(ctx context.Context) { m.pollEach(ctx, func() {}) }
 
 // pollEach is poll with a function that is called, concurrently, after each result has been recorded.
 func (m *Manager) pollEach(ctx context.Context, recorded func()) {
-	present := map[string]bool{}
-	var wg sync.WaitGroup
-	for _, member := range m.node.Members() {
-		present[member.ID] = true
+	members := m.node.Members()
+	parallel.Each(members, func(member raftnode.Member) {
 		if member.ID == m.node.ID() {
-			continue
+			return
 		}
-		wg.Go(func() {
-			resp, err := m.DescribeMember(ctx, member)
-			if err == nil || ctx.Err() == nil { // a cancelled poll does not mean that the member is down
-				m.peers.recordPoll(member.ID, resp, err)
-				recorded()
-			}
-		})
-	}
-	wg.Wait()
-	m.peers.prune(func(id string) bool { return present[id] })
+		resp, err := m.DescribeMember(ctx, member)
+		if err == nil || ctx.Err() == nil { // a cancelled poll does not mean that the member is down
+			m.peers.recordPoll(member.ID, resp, err)
+			recorded()
+		}
+	})
+	m.peers.prune(func(id string) bool {
+		return slices.ContainsFunc(members, func(member raftnode.Member) bool { return member.ID == id })
+	})
 }
 
 // DescribeMember calls Describe on a member now.

@@ -10,6 +10,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
 
@@ -22,20 +23,16 @@ func (m *Manager) ClearRollback(ctx context.Context) *v1.ClearRollbackResponse {
 	defer cancel()
 	resp := &v1.ClearRollbackResponse{}
 	var mu sync.Mutex // guards resp
-	var wg sync.WaitGroup
-	for _, member := range m.node.Members() {
-		wg.Go(func() {
-			cleared, err := m.clearRollbackOf(ctx, member)
-			mu.Lock()
-			defer mu.Unlock()
-			resp.Cleared += cleared
-			if err != nil {
-				m.log.Warn("failed to clear the rollback findings of a member", "member", member.ID, "error", err)
-				resp.FailedNodeIds = append(resp.FailedNodeIds, member.ID)
-			}
-		})
-	}
-	wg.Wait()
+	parallel.Each(m.node.Members(), func(member raftnode.Member) {
+		cleared, err := m.clearRollbackOf(ctx, member)
+		mu.Lock()
+		defer mu.Unlock()
+		resp.Cleared += cleared
+		if err != nil {
+			m.log.Warn("failed to clear the rollback findings of a member", "member", member.ID, "error", err)
+			resp.FailedNodeIds = append(resp.FailedNodeIds, member.ID)
+		}
+	})
 	slices.Sort(resp.GetFailedNodeIds())
 	return resp
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
@@ -58,16 +58,12 @@ func (m *Manager) surveyVoters(ctx context.Context) voterSurvey {
 			others = append(others, member)
 		}
 	}
-	survey.others = make([]*peerv1.DescribeResponse, len(others))
-	var wg sync.WaitGroup
-	for i, member := range others {
-		wg.Go(func() {
-			if resp, err := m.DescribeMember(ctx, member); err == nil && resp.GetNodeId() == member.ID {
-				survey.others[i] = resp
-			}
-		})
-	}
-	wg.Wait()
+	survey.others = parallel.Map(others, func(member raftnode.Member) *peerv1.DescribeResponse {
+		if resp, err := m.DescribeMember(ctx, member); err == nil && resp.GetNodeId() == member.ID {
+			return resp
+		}
+		return nil
+	})
 	leader, _ := m.node.Leader()
 	survey.hasLeader = leader != ""
 	return survey

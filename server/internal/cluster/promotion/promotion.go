@@ -12,6 +12,7 @@ import (
 	"time"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
@@ -84,17 +85,13 @@ func FindStandby(ctx context.Context, nodes []StatusClient, timeout time.Duratio
 func FindPrimary(ctx context.Context, nodes []StatusClient, standby *holdfastv1.GetStatusResponse) string {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	healthy := make([]string, len(nodes))
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		wg.Go(func() {
-			status, _ := n.GetStatus(ctx, &holdfastv1.GetStatusRequest{}) // a lost primary does not respond
-			if status.GetHealthy() && status.GetCluster().GetClusterId() == standby.GetCluster().GetClusterId() && !FromStandby(status) {
-				healthy[i] = status.GetNodeId()
-			}
-		})
-	}
-	wg.Wait()
+	healthy := parallel.Map(nodes, func(n StatusClient) string {
+		status, _ := n.GetStatus(ctx, &holdfastv1.GetStatusRequest{}) // a lost primary does not respond
+		if status.GetHealthy() && status.GetCluster().GetClusterId() == standby.GetCluster().GetClusterId() && !FromStandby(status) {
+			return status.GetNodeId()
+		}
+		return ""
+	})
 	return cmp.Or(healthy...)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -81,19 +82,15 @@ func callAll[R any](ctx context.Context, standbys []raftnode.Member, timeout tim
 	defer cancel()
 	responses, failures = map[string]R{}, map[string]error{}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, m := range standbys {
-		wg.Go(func() {
-			resp, err := call(ctx, m)
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failures[m.ID] = err
-			} else {
-				responses[m.ID] = resp
-			}
-		})
-	}
-	wg.Wait()
+	parallel.Each(standbys, func(m raftnode.Member) {
+		resp, err := call(ctx, m)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			failures[m.ID] = err
+		} else {
+			responses[m.ID] = resp
+		}
+	})
 	return responses, failures
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
@@ -323,11 +324,7 @@ func (c *Cluster) checkPorts() error {
 
 // Stop shuts down all nodes gracefully, and kills any that are still running when ctx is done.
 func (c *Cluster) Stop(ctx context.Context) {
-	var wg sync.WaitGroup
-	for _, n := range c.Nodes {
-		wg.Go(func() { n.Stop(ctx) })
-	}
-	wg.Wait()
+	parallel.Each(c.Nodes, func(n *Node) { n.Stop(ctx) })
 }
 
 // reservations keeps the port reservations made by FreePorts alive until the process exits.

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
@@ -115,7 +115,7 @@ func (g Group) Nodes() (nodes []*Node) {
 
 // Start starts all clusters and calls WaitReady. If that fails, it kills all nodes.
 func (g Group) Start(ctx context.Context) error {
-	err := g.each(func(c *Cluster) error { return c.Start(ctx) })
+	err := errors.Join(parallel.Map(g, func(c *Cluster) error { return c.Start(ctx) })...)
 	if err == nil {
 		err = g.WaitReady(ctx)
 	}
@@ -145,7 +145,7 @@ func (g Group) WaitReady(ctx context.Context) error {
 
 // Supervise calls Cluster.Supervise for all clusters, and returns when it has ended for each of them.
 func (g Group) Supervise(ctx context.Context, logf func(format string, args ...any)) error {
-	return g.each(func(c *Cluster) error { return c.Supervise(ctx, logf) })
+	return errors.Join(parallel.Map(g, func(c *Cluster) error { return c.Supervise(ctx, logf) })...)
 }
 
 // Stop shuts down all nodes gracefully, and kills any that are still running when ctx is done.
@@ -156,15 +156,4 @@ func (g Group) Kill() {
 	for _, n := range g.Nodes() {
 		n.Kill()
 	}
-}
-
-// each calls do for all clusters concurrently.
-func (g Group) each(do func(*Cluster) error) error {
-	errs := make([]error, len(g))
-	var wg sync.WaitGroup
-	for i, c := range g {
-		wg.Go(func() { errs[i] = do(c) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
 }

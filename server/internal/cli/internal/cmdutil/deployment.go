@@ -7,13 +7,13 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -163,16 +163,10 @@ type Answer[T any] struct {
 
 // AskEach calls all clusters at once, so that any number of outages costs one timeout.
 func AskEach[T any](clusters []Cluster, ask func(Cluster) (T, error)) []Answer[T] {
-	answers := make([]Answer[T], len(clusters))
-	var wg sync.WaitGroup
-	for i, c := range clusters {
-		wg.Go(func() {
-			value, err := ask(c)
-			answers[i] = Answer[T]{c, value, err}
-		})
-	}
-	wg.Wait()
-	return answers
+	return parallel.Map(clusters, func(c Cluster) Answer[T] {
+		value, err := ask(c)
+		return Answer[T]{c, value, err}
+	})
 }
 
 // ReadEach returns the answers of the clusters that have given one, and records the others in d. It fails if the
