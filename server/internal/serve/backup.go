@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -31,7 +32,7 @@ func (s *Server) openBackups() error {
 		objects, err = location.Open(s.background, s.config.OpenBucket)
 	}
 	if err != nil {
-		return &ConfigError{"--backup-url: " + err.Error(), "see docs/guides/backup.md"}
+		return config.Errorf("see docs/guides/backup.md", "--backup-url: %v", err)
 	}
 	s.backups = backup.NewScheduler(backup.Config{
 		Source: s.backupSource(), Store: objects, Location: location, IsLeader: s.proposer.IsLeader, Logger: s.log,

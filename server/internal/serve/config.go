@@ -5,7 +5,6 @@ package serve
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
 	"strings"
@@ -139,14 +138,6 @@ type Config struct {
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
-// ConfigError reports an invalid or unsafe configuration.
-type ConfigError struct{ Message, hint string }
-
-func (e *ConfigError) Error() string { return e.Message }
-
-// Hint suggests a fix to the operator.
-func (e *ConfigError) Hint() string { return e.hint }
-
 func (c Config) withDefaults() Config {
 	c.Version = cmp.Or(c.Version, "dev")
 	if c.MemoryInUse == nil {
@@ -170,7 +161,7 @@ func (c Config) withDefaults() Config {
 
 func (c Config) validate() error {
 	if c.Dir == "" {
-		return &ConfigError{"no data directory", "set --dir"}
+		return config.Errorf("set --dir", "no data directory")
 	}
 	if err := c.validateBootstrap(); err != nil {
 		return err
@@ -181,7 +172,7 @@ func (c Config) validate() error {
 	}
 	for port, address := range addresses {
 		if _, _, err := net.SplitHostPort(address); err != nil {
-			return &ConfigError{fmt.Sprintf("%s address %q is not host:port", port, address), "example: 127.0.0.1:7480"}
+			return config.Errorf("example: 127.0.0.1:7480", "%s address %q is not host:port", port, address)
 		}
 	}
 	for _, origin := range c.AllowOrigins {
@@ -191,8 +182,7 @@ func (c Config) validate() error {
 	}
 	for _, address := range c.Join {
 		if host, _, err := net.SplitHostPort(address); err != nil || host == "" {
-			return &ConfigError{fmt.Sprintf("--join address %q is not host:port", address),
-				"example: 10.0.0.1:7481; the peer port is the client port + 1"}
+			return config.Errorf("example: 10.0.0.1:7481; the peer port is the client port + 1", "--join address %q is not host:port", address)
 		}
 	}
 	return cmp.Or(c.validateExposure(), c.validateAdvertised())
@@ -208,18 +198,17 @@ func (c Config) validateBootstrap() error {
 	const hint = "use --bootstrap for a single node, and --bootstrap-expect N with --join on every node of a cluster"
 	switch {
 	case c.Kind != datadir.Regular && (c.Bootstrap || c.BootstrapExpect != 0 || len(c.Join) == 0):
-		return &ConfigError{fmt.Sprintf("a %s can only join an existing cluster", c.Kind),
-			"set --join, and omit --bootstrap and --bootstrap-expect"}
+		return config.Errorf("set --join, and omit --bootstrap and --bootstrap-expect", "a %s can only join an existing cluster", c.Kind)
 	case c.Rejoin && len(c.Join) == 0:
-		return &ConfigError{"--rejoin requires --join", "list the peer addresses of all nodes in --join"}
+		return config.Errorf("list the peer addresses of all nodes in --join", "--rejoin requires --join")
 	case c.Bootstrap && c.BootstrapExpect != 0:
-		return &ConfigError{"--bootstrap cannot be combined with --bootstrap-expect", hint}
+		return config.Errorf(hint, "--bootstrap cannot be combined with --bootstrap-expect")
 	case c.Bootstrap && len(c.Join) > 0:
-		return &ConfigError{"--bootstrap cannot be combined with --join", hint}
+		return config.Errorf(hint, "--bootstrap cannot be combined with --join")
 	case c.BootstrapExpect < 0 || c.BootstrapExpect == 1:
-		return &ConfigError{fmt.Sprintf("--bootstrap-expect %d: must be at least 2", c.BootstrapExpect), hint}
+		return config.Errorf(hint, "--bootstrap-expect %d: must be at least 2", c.BootstrapExpect)
 	case c.BootstrapExpect > 0 && len(c.Join) == 0:
-		return &ConfigError{"--bootstrap-expect requires --join", "list the peer addresses of all nodes in --join"}
+		return config.Errorf("list the peer addresses of all nodes in --join", "--bootstrap-expect requires --join")
 	}
 	return nil
 }
@@ -230,16 +219,14 @@ func advertisedAddr(configured, bound string) (string, error) {
 	address := cmp.Or(configured, bound)
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return "", &ConfigError{fmt.Sprintf("advertised address %q is not host:port", address), ""}
+		return "", config.Errorf("", "advertised address %q is not host:port", address)
 	}
 	ip := net.ParseIP(host)
 	if host != "" && (ip == nil || !ip.IsUnspecified()) {
 		return address, nil
 	}
-	return "", &ConfigError{
-		fmt.Sprintf("cannot advertise wildcard address %s", address),
-		"set --advertise to an address that clients and other nodes can reach",
-	}
+	return "", config.Errorf("set --advertise to an address that clients and other nodes can reach",
+		"cannot advertise wildcard address %s", address)
 }
 
 // advertisedURL returns the base URL for clients.
@@ -251,12 +238,10 @@ func (c Config) advertisedURL(bound string) (string, error) {
 	}
 	u, err := parse.URL(configured)
 	if err != nil {
-		return "", &ConfigError{fmt.Sprintf("advertised client URL %q is not a URL", configured),
-			"example: http://10.0.0.1:7480"}
+		return "", config.Errorf("example: http://10.0.0.1:7480", "advertised client URL %q is not a URL", configured)
 	}
 	if c.TLS.Enabled() && u.Scheme != "https" {
-		return "", &ConfigError{fmt.Sprintf("advertised client URL %q must use https, because TLS is configured", configured),
-			"change --client-advertise"}
+		return "", config.Errorf("change --client-advertise", "advertised client URL %q must use https, because TLS is configured", configured)
 	}
 	return strings.TrimRight(configured, "/"), nil
 }

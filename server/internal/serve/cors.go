@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -9,6 +8,7 @@ import (
 	connectcors "connectrpc.com/cors"
 	"github.com/rs/cors"
 
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc"
 )
 
@@ -37,8 +37,7 @@ func checkOrigin(origin string) error {
 	}
 	u, err := url.Parse(origin)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || origin != u.Scheme+"://"+u.Host {
-		return &ConfigError{fmt.Sprintf("%q is not an origin", origin),
-			"use scheme://host[:port], such as https://app.example.com, or * for all origins"}
+		return config.Errorf("use scheme://host[:port], such as https://app.example.com, or * for all origins", "%q is not an origin", origin)
 	}
 	return nil
 }

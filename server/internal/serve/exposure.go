@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 )
 
 func (c Config) secured() bool { return c.TLS.Enabled() && c.Authenticate }
@@ -20,8 +22,8 @@ func (c Config) runsInsecure() bool { return c.Insecure && !c.secured() }
 func (c Config) validateExposure() error {
 	for _, host := range c.AllowHosts {
 		if host != "*" && strings.ContainsAny(host, ":/*") {
-			return &ConfigError{fmt.Sprintf("--allow-host %q is not a host name", host),
-				"use a name without a port, such as locks.example.com, or * for all hosts"}
+			return config.Errorf("use a name without a port, such as locks.example.com, or * for all hosts",
+				"--allow-host %q is not a host name", host)
 		}
 	}
 	if c.secured() || c.Insecure {
@@ -29,11 +31,9 @@ func (c Config) validateExposure() error {
 	}
 	for _, address := range []string{c.ClientAddr, c.PeerAddr, c.AdminAddr, c.HealthAddr} {
 		if address != "" && !isLoopback(address) {
-			return &ConfigError{
-				fmt.Sprintf("refusing to listen on non-loopback address %s without TLS and authentication", address),
-				"set --tls-dir and --admin-token-file (see docs/guides/security.md), " +
-					"or pass --insecure to give full control to anyone who can reach the node",
-			}
+			return config.Errorf("set --tls-dir and --admin-token-file (see docs/guides/security.md), "+
+				"or pass --insecure to give full control to anyone who can reach the node",
+				"refusing to listen on non-loopback address %s without TLS and authentication", address)
 		}
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/input/yamldoc"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
@@ -39,19 +40,13 @@ func Parse(input io.Reader) (*holdfastv1.Policy, error) {
 	}
 	p := &holdfastv1.Policy{}
 	if invalid := jsoncodec.Unmarshal(data, p); invalid != nil {
-		return nil, &schemaError{message: invalid.GetMessage(), hint: snakeCaseFields(invalid.GetHint())}
+		return nil, config.Errorf(snakeCaseFields(invalid.GetHint()), "%s", invalid.GetMessage())
 	}
 	if _, err := policy.Compile(policyproto.FromProto(p)); err != nil {
 		return nil, err
 	}
 	return p, nil
 }
-
-// schemaError is an unknown field or a value of the wrong type.
-type schemaError struct{ message, hint string }
-
-func (e *schemaError) Error() string { return e.message }
-func (e *schemaError) Hint() string  { return e.hint }
 
 var wordBoundaryPattern = regexp.MustCompile(`([a-z])([A-Z])`)
 
