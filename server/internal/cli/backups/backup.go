@@ -3,7 +3,6 @@ package backups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -210,7 +209,7 @@ This needs no key. To check the content too, use 'holdfast backup verify'.`,
 func printBackupInfo(env *cmdutil.Env, info backup.Info) error {
 	if env.Format == output.JSON {
 		info.Keyset = nil
-		return json.NewEncoder(env.Stdout).Encode(info)
+		return env.PrintJSON(info)
 	}
 	t := output.NewTable(env.Stdout, "backup:", info.Location)
 	t.Row("cluster:", fmt.Sprintf("%s, epoch %d", info.ClusterID, info.Epoch))
@@ -246,7 +245,7 @@ be restored. Only the names of objects are read. Exits with 1 if the store has n
 				return err
 			}
 			if env.Format == output.JSON {
-				return json.NewEncoder(env.Stdout).Encode(map[string]any{"incarnations": timelines})
+				return env.PrintJSON(map[string]any{"incarnations": timelines})
 			}
 			for i, t := range timelines {
 				if i > 0 {

@@ -3,7 +3,6 @@ package backups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -82,7 +81,7 @@ func summarizeBackup(state *backup.State) backupSummary {
 
 func printBackupSummary(env *cmdutil.Env, s backupSummary) error {
 	if env.Format == output.JSON {
-		return json.NewEncoder(env.Stdout).Encode(s)
+		return env.PrintJSON(s)
 	}
 	t := output.NewTable(env.Stdout, "backup:", s.Base)
 	t.Row("cluster:", fmt.Sprintf("%s, epoch %d", s.ClusterID, s.Epoch))

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -222,7 +221,7 @@ func runBench(ctx context.Context, env *cmdutil.Env, c loadgen.Config) error {
 func printBenchReady(env *cmdutil.Env, c loadgen.Config, ready loadgen.Ready) {
 	if env.Format == output.JSON {
 		if c.Scenario == loadgen.Hold || c.Scenario == loadgen.Sessions {
-			_ = json.NewEncoder(env.Stdout).Encode(ready) // the root command reports write errors
+			_ = env.PrintJSON(ready) // the root command reports write errors
 		}
 		return
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -97,7 +96,7 @@ func findLeader(ctx context.Context, env *cmdutil.Env) (node *cmdutil.Node, stat
 
 func printDoctorReport(env *cmdutil.Env, clusterID string, report doctor.Report) error {
 	if env.Format == output.JSON {
-		return json.NewEncoder(env.Stdout).Encode(report)
+		return env.PrintJSON(report)
 	}
 	fmt.Fprintf(env.Stdout, "cluster %s, as seen by %s\n\n", clusterID, report.NodeID)
 	for _, f := range mergeChecks(report.Findings) {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,10 +60,8 @@ func removeMember(ctx context.Context, env *cmdutil.Env, node string, former boo
 }
 
 func removeFormerMember(ctx context.Context, env *cmdutil.Env, status *holdfastv1.GetStatusResponse, node string) error {
-	for _, m := range status.GetMembers() {
-		if m.GetNodeId() == node || m.GetName() == node {
-			return exit.Usagef("omit --former, or use the ID of the former member", "%s is a member of this cluster", node)
-		}
+	if slices.ContainsFunc(status.GetMembers(), func(m *holdfastv1.Member) bool { return m.GetNodeId() == node || m.GetName() == node }) {
+		return exit.Usagef("omit --former, or use the ID of the former member", "%s is a member of this cluster", node)
 	}
 	return requestRemoval(ctx, env, node, "revoked the certificate of "+node)
 }

@@ -33,10 +33,7 @@ and what can be done about them. Use 'holdfast waits' to find a request.`,
 			if byRequest == (len(args) == 1) {
 				return exit.Usagef("holdfast explain orders/42", "specify either NAME or both --session and --request")
 			}
-			request.Namespace = env.Namespace
-			if len(args) == 1 {
-				request.Name = args[0]
-			}
+			request.Namespace, request.Name = env.Namespace, strings.Join(args, "")
 			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).ExplainWait, request)
 			if err != nil {
 				return err

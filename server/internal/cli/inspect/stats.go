@@ -43,11 +43,9 @@ func (f *statsFlags) request(ctx context.Context, env *cmdutil.Env, args []strin
 			fmt.Fprintln(env.Stderr, "note: statistics cover one cluster; 'holdfast namespace list' shows the endpoints of the others")
 		}
 	}
-	request := &holdfastv1.GetStatsRequest{
-		Namespace: env.NamespaceOrAll(f.all), Window: durationpb.New(f.window), Limit: f.limit, Stale: f.stale,
-	}
-	request.Prefix = cmdutil.PrefixArgument(args)
-	return request, nil
+	return &holdfastv1.GetStatsRequest{
+		Namespace: env.NamespaceOrAll(f.all), Prefix: cmdutil.PrefixArgument(args), Window: durationpb.New(f.window), Limit: f.limit, Stale: f.stale,
+	}, nil
 }
 
 func newStatsCommand(env *cmdutil.Env) *cobra.Command {

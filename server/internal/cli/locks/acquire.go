@@ -149,9 +149,8 @@ func runAcquire(ctx context.Context, env *cmdutil.Env, request *holdfastv1.Acqui
 	if err != nil {
 		return err
 	}
-	names := claimNames(request.GetClaims())
 	if res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
-		return reportNotAcquired(env, names, res)
+		return reportNotAcquired(env, claimNames(request.GetClaims()), res)
 	}
 	g := res.GetGrant()
 	ref := output.GrantRef(g.GetId(), res.GetSessionId())
@@ -176,7 +175,7 @@ func acquireWithRetry(ctx context.Context, env *cmdutil.Env, request *holdfastv1
 	wait := request.GetWait().AsDuration()
 	deadline := time.Now().Add(wait)
 	for {
-		request.Nonce = newNonce()
+		request.Nonce = rand.Text()
 		res, err := cmdutil.CallWithRetry(ctx, env, env.Timeout+wait, cmdutil.Bind((*cmdutil.Node).Acquire, request))
 		if ctx.Err() != nil {
 			withdraw(env, request)
@@ -264,6 +263,3 @@ func claimNames(claims []*holdfastv1.Claim) string {
 	}
 	return strings.Join(names, " ")
 }
-
-// newNonce returns a random idempotency key for a sessionless acquire.
-func newNonce() string { return rand.Text() }

@@ -2,6 +2,7 @@ package locks
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"os"
 	"strconv"
@@ -41,7 +42,7 @@ func (f *acquireFlags) readDeclaration(namespace string) error {
 	if f.declaration != nil || len(f.declare) == 0 {
 		return nil
 	}
-	f.declaration = &holdfastv1.Declaration{Id: newNonce()}
+	f.declaration = &holdfastv1.Declaration{Id: rand.Text()}
 	for _, text := range f.declare {
 		claim, ok := parseDeclaredClaim(text)
 		if !ok {

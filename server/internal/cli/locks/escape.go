@@ -1,7 +1,6 @@
 package locks
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -23,7 +22,7 @@ a dash. This command does not contact the server.`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			segment := holdfast.EscapeSegment(args[0])
 			if env.Format == output.JSON {
-				return json.NewEncoder(env.Stdout).Encode(map[string]string{"segment": segment})
+				return env.PrintJSON(map[string]string{"segment": segment})
 			}
 			_, err := fmt.Fprintln(env.Stdout, segment)
 			return err

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -116,7 +115,7 @@ func loadSettings(flags *pflag.FlagSet) (*config.Config, serve.Config, error) {
 func printCheckedSettings(env *cmdutil.Env, settings *config.Config, show bool) error {
 	switch {
 	case show && env.Format == output.JSON:
-		return json.NewEncoder(env.Stdout).Encode(settings.Redacted())
+		return env.PrintJSON(settings.Redacted())
 	case show:
 		encoder := yaml.NewEncoder(env.Stdout)
 		encoder.SetIndent(2)

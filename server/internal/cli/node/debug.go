@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -126,7 +125,7 @@ func printRecordJSON(env *cmdutil.Env, r raftnode.LogRecord) error {
 	if r.Err != nil {
 		out.Error = r.Err.Error()
 	}
-	return json.NewEncoder(env.Stdout).Encode(out)
+	return env.PrintJSON(out)
 }
 
 // formatCommand formats a command's non-zero fields, as in "Release Session=1 Grant=17".

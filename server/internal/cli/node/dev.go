@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -279,7 +278,7 @@ func printNodesJSON(env *cmdutil.Env, group devcluster.Group, redisURL string) {
 	if c := group[0].Credentials; c != nil {
 		out["caFile"], out["caDir"], out["adminTokenFile"] = c.CAFile, c.CADir, c.AdminTokenFile
 	}
-	_ = json.NewEncoder(env.Stdout).Encode(out) // the root command reports write errors
+	_ = env.PrintJSON(out) // the root command reports write errors
 }
 
 // printDevBanner prints the node table and some commands to try. The SDKs' testing helpers parse

@@ -1,7 +1,6 @@
 package security
 
 import (
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"time"
@@ -83,7 +82,7 @@ func loadAuditTrust(keyFiles, checkpointFiles []string) (trust audit.Trust, err 
 
 func printAuditReport(env *cmdutil.Env, report *audit.Report) error {
 	if env.Format == output.JSON {
-		return json.NewEncoder(env.Stdout).Encode(report)
+		return env.PrintJSON(report)
 	}
 	t := output.NewTable(env.Stdout, "NODE", "CATEGORY", "RECORDS", "ENTRIES", "GAPS", "LAST SIGNED", "LAST EXPORTED")
 	for _, c := range report.Chains {

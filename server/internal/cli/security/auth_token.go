@@ -3,7 +3,6 @@ package security
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -211,7 +210,7 @@ func printTokens(env *cmdutil.Env, all *holdfastv1.ListTokensResponse, clusters 
 	case env.Format == output.JSON:
 		fields, err := jsonFields(all)
 		fields["clusters"] = clusters
-		return cmp.Or(err, json.NewEncoder(env.Stdout).Encode(fields))
+		return cmp.Or(err, env.PrintJSON(fields))
 	case len(all.GetTokens()) == 0:
 		fmt.Fprintln(env.Stderr, "no tokens")
 		return nil

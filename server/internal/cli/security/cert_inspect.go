@@ -2,7 +2,6 @@ package security
 
 import (
 	"crypto/x509"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -63,7 +62,7 @@ func printCertificates(env *cmdutil.Env, files ...string) error {
 		}
 	}
 	if env.Format == output.JSON {
-		return json.NewEncoder(env.Stdout).Encode(map[string]any{"certificates": infos})
+		return env.PrintJSON(map[string]any{"certificates": infos})
 	}
 	for _, info := range infos {
 		info.print(env.Stdout)

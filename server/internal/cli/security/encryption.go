@@ -2,7 +2,6 @@ package security
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -49,7 +48,7 @@ With --add, the key is inserted before the keys of an existing file, and the nex
 				return err
 			}
 			if env.Format == output.JSON {
-				return json.NewEncoder(env.Stdout).Encode(map[string]string{"key": id, "file": args[0]})
+				return env.PrintJSON(map[string]string{"key": id, "file": args[0]})
 			}
 			fmt.Fprintf(env.Stdout, "wrote key %s to %s\n", id, output.Printable(args[0]))
 			return nil

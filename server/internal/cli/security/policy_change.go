@@ -3,7 +3,6 @@ package security
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -197,7 +196,7 @@ func (c *change) commit(ctx context.Context, env *cmdutil.Env, dryRun bool) erro
 		}
 	}
 	if env.Format == output.JSON {
-		return json.NewEncoder(env.Stdout).Encode(result)
+		return env.PrintJSON(result)
 	}
 	_, err := fmt.Fprintf(env.Stdout, "%s%s revision=%d%s\n", c.text(), status, result.Revision, inCluster(c.current.Cluster))
 	return err

@@ -230,14 +230,24 @@ func (r *Repository) findTimelines(ctx context.Context) (found []Timeline, err e
 		if err != nil {
 			return nil, err
 		}
-		for _, epoch := range epochs {
-			t := Timeline{Incarnation: Incarnation{cluster, epoch}}
-			if t.Bases, err = r.objects(ctx, t.Incarnation, Base, 0); err != nil {
-				return nil, err
-			}
-			if len(t.Bases) > 0 {
-				found = append(found, t)
-			}
+		more, err := r.timelinesOf(ctx, cluster, epochs)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, more...)
+	}
+	return found, nil
+}
+
+// timelinesOf returns those of the given epochs that have a base backup.
+func (r *Repository) timelinesOf(ctx context.Context, cluster string, epochs []uint32) (found []Timeline, err error) {
+	for _, epoch := range epochs {
+		t := Timeline{Incarnation: Incarnation{cluster, epoch}}
+		if t.Bases, err = r.objects(ctx, t.Incarnation, Base, 0); err != nil {
+			return nil, err
+		}
+		if len(t.Bases) > 0 {
+			found = append(found, t)
 		}
 	}
 	return found, nil

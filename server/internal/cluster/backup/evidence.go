@@ -56,7 +56,7 @@ func (r *Repository) recent(ctx context.Context, in Incarnation, from uint64) (c
 
 // laterEpochs returns the later epochs that have a base backup, except those with an outlived marker. The marker
 // of a restore does not count, because its node may never have started.
-func (r *Repository) laterEpochs(ctx context.Context, in Incarnation) (later []Timeline, err error) {
+func (r *Repository) laterEpochs(ctx context.Context, in Incarnation) ([]Timeline, error) {
 	epochs, err := r.epochs(ctx, in.ClusterID+"/", epochPrefix, true)
 	if err != nil || len(epochs) == 0 || slices.Max(epochs) <= in.Epoch {
 		return nil, err
@@ -65,19 +65,8 @@ func (r *Repository) laterEpochs(ctx context.Context, in Incarnation) (later []T
 	if err != nil {
 		return nil, err
 	}
-	for _, epoch := range epochs {
-		if epoch <= in.Epoch || slices.Contains(outlived, epoch) {
-			continue
-		}
-		t := Timeline{Incarnation: Incarnation{in.ClusterID, epoch}}
-		if t.Bases, err = r.objects(ctx, t.Incarnation, Base, 0); err != nil {
-			return nil, err
-		}
-		if len(t.Bases) > 0 {
-			later = append(later, t)
-		}
-	}
-	return later, nil
+	later := slices.DeleteFunc(epochs, func(epoch uint32) bool { return epoch <= in.Epoch || slices.Contains(outlived, epoch) })
+	return r.timelinesOf(ctx, in.ClusterID, later)
 }
 
 // successor returns the evidence that one of the later epochs has replaced the incarnation whose last object is

@@ -80,7 +80,7 @@ var checks = []struct {
 	{"rollback", (*exam).rollback},
 	{"backups", (*exam).backups},
 	{"recovery", (*exam).recovery},
-	{"sharding", (*exam).shardingIfRead},
+	{"sharding", (*exam).sharding},
 }
 
 // Checks returns the names of all checks.
@@ -193,13 +193,6 @@ func (e *exam) requireQuorum() {
 	if !e.status.GetHealthy() || e.facts.CommitError != nil {
 		e.report(Unknown, retryRemedy, "the state of %s may be out of date", e.status.GetNodeId())
 	}
-}
-
-func (e *exam) shardingIfRead() bool {
-	if err := e.facts.DirectoryError; err != nil {
-		e.report(Unknown, retryRemedy, "cannot read the directory: %v", err)
-	}
-	return e.sharding()
 }
 
 func isGateway(m *v1.Member) bool { return m.GetKind() == v1.MemberKind_MEMBER_KIND_GATEWAY }

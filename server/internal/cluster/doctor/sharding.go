@@ -12,6 +12,9 @@ const maxDirectorySilence = 5 * time.Second
 
 func (e *exam) sharding() bool {
 	const reconnect = "check that the other clusters are running, and the sharding.* settings and credentials on both sides"
+	if err := e.facts.DirectoryError; err != nil {
+		e.report(Unknown, retryRemedy, "cannot read the directory: %v", err)
+	}
 	d := e.directory
 	if d.GetCluster() == "" {
 		return false

@@ -184,11 +184,8 @@ func (m *Manager) Readmit(ctx context.Context, node string) error {
 
 // keysAfter returns the encoded list if it is newer than the given serial, and otherwise nil.
 func (m *Manager) keysAfter(serial uint64) []byte {
-	if m.config.Keys == nil {
-		return nil
-	}
-	if keys := m.config.Keys.Current(); keys.Serial > serial {
-		return keys.Encode()
+	if m.keysSerial() > serial {
+		return m.config.Keys.Current().Encode()
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/autopilot"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/promotion"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/parallel"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
@@ -283,19 +284,13 @@ func (c *Cluster) waitAllVoters(ctx context.Context) error {
 	client := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), c.Nodes[0].ClientURL)
 	for {
 		status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
-		if err == nil && status.GetHealthy() && len(voters(status)) >= len(c.Nodes) {
+		if err == nil && status.GetHealthy() && promotion.CountVoters(status) >= len(c.Nodes) {
 			return nil
 		}
 		if !sleep.For(ctx, 20*time.Millisecond) {
-			return fmt.Errorf("only %d of %d nodes are voters: %w", len(voters(status)), len(c.Nodes), ctx.Err())
+			return fmt.Errorf("only %d of %d nodes are voters: %w", promotion.CountVoters(status), len(c.Nodes), ctx.Err())
 		}
 	}
-}
-
-func voters(status *holdfastv1.GetStatusResponse) []*holdfastv1.Member {
-	return slices.DeleteFunc(slices.Clone(status.GetMembers()), func(m *holdfastv1.Member) bool {
-		return m.GetRole() == holdfastv1.MemberRole_MEMBER_ROLE_LEARNER
-	})
 }
 
 func waitReady(ctx context.Context, nodes []*Node) error {

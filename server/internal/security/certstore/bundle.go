@@ -77,13 +77,10 @@ func (b *bundle) trusts(chains [][]*x509.Certificate, now time.Time) bool {
 }
 
 func earliestExpiry(certs []*x509.Certificate) time.Time {
-	var earliest time.Time
-	for i, cert := range certs {
-		if i == 0 || cert.NotAfter.Before(earliest) {
-			earliest = cert.NotAfter
-		}
+	if len(certs) == 0 {
+		return time.Time{}
 	}
-	return earliest
+	return slices.MinFunc(certs, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }
 
 func newPool(certs []*x509.Certificate) *x509.CertPool {

@@ -3,6 +3,7 @@
 package cmdutil
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -82,3 +83,6 @@ func (env *Env) NewProgressBar(label string) *output.ProgressBar {
 	}
 	return output.NewProgressBar(io.Discard, label)
 }
+
+// PrintJSON prints a value as one line. API messages need PrintResult or output.PrintJSON instead.
+func (env *Env) PrintJSON(value any) error { return json.NewEncoder(env.Stdout).Encode(value) }

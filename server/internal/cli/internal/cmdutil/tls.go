@@ -65,17 +65,12 @@ func (f *tlsFlags) improveHint(err error, certRequested bool) error {
 	if e.Hint != exit.UnreachableHint {
 		return err
 	}
-	var (
-		unknownCA   x509.UnknownAuthorityError
-		invalidCert *tls.CertificateVerificationError
-		noTLS       tls.RecordHeaderError
-	)
 	switch {
-	case errors.As(err, &unknownCA):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
 		e.Hint = "specify the CA that signed the server certificate with --cacert"
-	case errors.As(err, &invalidCert):
+	case errors.As(err, new(*tls.CertificateVerificationError)):
 		e.Hint = "check the server certificate's validity period and host names"
-	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, &noTLS):
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		e.Hint = "the port does not serve TLS; use http://, or start the node with --tls-dir"
 	case strings.Contains(e.Message, "connection refused"): // certRequested may have been set by another node
 	case strings.Contains(e.Message, "remote error: tls: expired certificate"):

@@ -75,10 +75,8 @@ func MarshalJSON(m proto.Message) ([]byte, error) {
 		return nil, err
 	}
 	var out bytes.Buffer
-	if err := json.Compact(&out, raw); err != nil {
-		return nil, err
-	}
-	return out.Bytes(), nil
+	err = json.Compact(&out, raw)
+	return out.Bytes(), err
 }
 
 // PrintJSON writes m as one line of JSON.

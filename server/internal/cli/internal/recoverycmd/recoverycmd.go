@@ -3,7 +3,6 @@
 package recoverycmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -54,7 +53,7 @@ func NewSurveyor(node *config.Config) (recovery.Surveyor, error) {
 
 // PrintReportJSON prints the report of a recovery as JSON, with a description of its source.
 func PrintReportJSON(env *cmdutil.Env, f recovery.Options, report *recovery.Report, source map[string]any) error {
-	return json.NewEncoder(env.Stdout).Encode(map[string]any{
+	return env.PrintJSON(map[string]any{
 		"dryRun": f.DryRun, "clusterId": report.ClusterID, "epoch": report.Epoch, "firstToken": fmt.Sprint(report.FirstToken),
 		"nodeId": report.NodeID, "movedTo": report.MovedTo, "sessions": report.Sessions, "grants": report.Grants, "waiters": report.Waiters,
 		"graceSeconds": report.Grace.Seconds(), "blocked": report.Blocked, "blockedSeconds": report.BlockedFor.Seconds(),
