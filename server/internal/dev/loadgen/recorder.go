@@ -156,7 +156,7 @@ func reasonOf(err error) string {
 	return "OTHER"
 }
 
-// totals is the sum of all shards.
+// totals holds the measurements of one shard, or the sum of all shards.
 type totals struct {
 	latency   [numOpKinds]*hdrhistogram.Histogram // operations scheduled to start in the window
 	delay     *hdrhistogram.Histogram             // open loop: actual minus intended start time
