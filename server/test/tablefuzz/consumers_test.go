@@ -48,7 +48,7 @@ var lockMetrics = stats.NewMetrics(prometheus.NewRegistry())
 
 func newConsumers() *consumers {
 	c := &consumers{
-		stats: stats.NewRecorder(), audit: activity.NewDeriver((*policy.Policy).Audited), hub: watch.New(watch.Config{}),
+		stats: stats.NewRecorder(), audit: activity.NewDeriver(), hub: watch.New(watch.Config{}),
 		// A script's history fits in memory. The directory cannot be created, so closing it writes nothing.
 		history: history.Open(history.Config{
 			Dir: filepath.Join(os.DevNull, "history"), NodeID: "n1", Cipher: encryption.None,

@@ -18,17 +18,12 @@ const (
 // maxCycleSteps bounds the size of a deadlock record.
 const maxCycleSteps = 64
 
-// Selector reports whether to record the operations on a lock under a policy. The empty name stands
-// for operations that name no lock, such as opening a session. (*policy.Policy).Audited is one.
-type Selector func(p *policy.Policy, namespace, name string) bool
-
 // Deriver turns applied entries into records. It must see every entry in order, from one goroutine.
 //
 // Changes to locks are derived from events, which occur exactly once however often a client
 // retries. Commands contribute what has no event: failures and administrative actions.
 type Deriver struct {
-	selector Selector
-	policy   *policy.Policy // in effect at the current command
+	policy *policy.Policy // in effect at the current command
 
 	// State of the current entry.
 	time    time.Time
@@ -38,9 +33,7 @@ type Deriver struct {
 }
 
 // NewDeriver returns a Deriver for the start of the log.
-func NewDeriver(selector Selector) *Deriver {
-	return &Deriver{selector: selector, policy: &policy.Policy{}}
-}
+func NewDeriver() *Deriver { return &Deriver{policy: &policy.Policy{}} }
 
 // Restore continues after a snapshot that contains the given policy.
 func (d *Deriver) Restore(p *policy.Policy) { d.policy = p }
@@ -80,11 +73,11 @@ func (d *Deriver) add(category Category, principal, namespace string) *Record {
 
 func (d *Deriver) selects(namespace string, claims []lockcmd.Claim) bool {
 	for _, c := range claims {
-		if d.selector(d.policy, namespace, c.Name) {
+		if d.policy.Audited(namespace, c.Name) {
 			return true
 		}
 	}
-	return len(claims) == 0 && d.selector(d.policy, namespace, "")
+	return len(claims) == 0 && d.policy.Audited(namespace, "")
 }
 
 func (d *Deriver) toLocks(claims ...lockcmd.Claim) []Lock {
@@ -154,7 +147,7 @@ func eventNames(e *lockcmd.Event) (action, result string) {
 }
 
 func (d *Deriver) deadlock(e *lockcmd.Event) {
-	if !slices.ContainsFunc(e.Cycle, func(s lockcmd.CycleStep) bool { return d.selector(d.policy, e.Namespace, s.Name) }) {
+	if !slices.ContainsFunc(e.Cycle, func(s lockcmd.CycleStep) bool { return d.policy.Audited(e.Namespace, s.Name) }) {
 		return
 	}
 	type waiter struct {

@@ -36,7 +36,7 @@ type script struct {
 }
 
 func newScript(t *testing.T) *script {
-	s := &script{T: t, table: locktable.New(), deriver: NewDeriver((*policy.Policy).Audited)}
+	s := &script{T: t, table: locktable.New(), deriver: NewDeriver()}
 	s.apply(&lockcmd.Bootstrap{ClusterID: "c", SessionKey: 1}, setPolicy("pay/eu", workers),
 		&lockcmd.OpenSession{Principal: "token:a", Namespace: "default", TTL: 1000},
 		&lockcmd.OpenSession{Principal: "token:b", Namespace: "default", TTL: 9000},

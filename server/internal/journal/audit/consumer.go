@@ -5,7 +5,6 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
-	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
 )
 
@@ -23,7 +22,7 @@ type consumer struct {
 
 // NewConsumer returns the consumer that feeds log. A log must have only one.
 func NewConsumer(log *Log) journal.Consumer {
-	return &consumer{log: log, deriver: activity.NewDeriver((*policy.Policy).Audited)}
+	return &consumer{log: log, deriver: activity.NewDeriver()}
 }
 
 func (c *consumer) Applied(e *journal.Entry) {

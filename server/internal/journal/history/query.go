@@ -84,10 +84,7 @@ func keyOf(t *lockcmd.HoldRecord) key {
 }
 
 func (k key) compare(other key) int {
-	if k.since != other.since {
-		return cmp.Compare(k.since, other.since)
-	}
-	return cmp.Compare(k.id, other.id)
+	return cmp.Or(cmp.Compare(k.since, other.since), cmp.Compare(k.id, other.id))
 }
 
 // Cursor is a place in the order of intervals. It depends only on the log, so it is valid on every node,

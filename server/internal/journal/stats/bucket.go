@@ -48,8 +48,6 @@ func join(key, name string) string {
 	return key + "/" + name
 }
 
-func parentOf(key string) string { return key[:max(0, strings.LastIndexByte(key, '/'))] }
-
 // bucket is the activity of one interval. It is immutable once it is part of an archive.
 type bucket struct {
 	start           time.Time
@@ -70,7 +68,7 @@ func (b *bucket) search(key string) (int, bool) {
 // nearest returns the row of key or else of its closest ancestor. In the second case, the scope
 // certainly had no events unless that row is lossy.
 func (b *bucket) nearest(key string) (r *row, found bool) {
-	for k := key; ; k = parentOf(k) {
+	for k := key; ; k = lockcmd.ParentOf(k) {
 		if i, ok := b.search(k); ok {
 			return &b.rows[i], k == key
 		}

@@ -26,7 +26,7 @@ func newHolder(namespace, name string, g lockcmd.GrantHolder) Holder {
 	cover := g.Claims[0].Name
 	for _, c := range g.Claims[1:] {
 		for !lockname.InSubtree(c.Name, cover) {
-			cover = parentOf(cover)
+			cover = lockcmd.ParentOf(cover)
 		}
 	}
 	g.Claims, g.Metadata, g.SessionMetadata = nil, truncate(g.Metadata), truncate(g.SessionMetadata)

@@ -165,7 +165,7 @@ func (q *query) children(restricted bool) (_ []Scope, exact bool) {
 				exact = false
 			}
 			for _, r := range b.descendants(root) {
-				if r.requests > 0 && parentOf(r.key) == root {
+				if r.requests > 0 && lockcmd.ParentOf(r.key) == root {
 					requests[r.key] += r.requests
 				}
 			}

@@ -87,7 +87,7 @@ func TestAccuracyIsTruthful(t *testing.T) {
 			if random.IntN(10) == 0 {
 				e.Kind = lockcmd.EventQueued
 			}
-			for n.emit(e); name != ""; name = parentOf(name) {
+			for n.emit(e); name != ""; name = lockcmd.ParentOf(name) {
 				truth[name]++
 			}
 		}

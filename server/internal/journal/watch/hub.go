@@ -249,13 +249,6 @@ func forEachName(e *lockcmd.Event, f func(string)) {
 	}
 }
 
-// hasPathPrefix matches whole segments: "a/b" has the prefixes "", "a" and "a/b", but "ab" does not
-// have the prefix "a".
-func hasPathPrefix(name, prefix string) bool {
-	n := len(prefix)
-	return n == 0 || len(name) >= n && name[:n] == prefix && (len(name) == n || name[n] == '/')
-}
-
 func (t *topic) endsWith(n uint64) bool {
 	return len(t.numbers) > 0 && t.numbers[len(t.numbers)-1] == n
 }

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -459,7 +460,7 @@ func readerMatches(reader int, e *lockcmd.Event) bool {
 	if reader%2 == 0 {
 		return e.Session == lockcmd.SessionID(1+reader%4)
 	}
-	return hasPathPrefix(e.Claims[0].Name, fmt.Sprintf("a/%d", reader%5))
+	return lockname.InSubtree(e.Claims[0].Name, fmt.Sprintf("a/%d", reader%5))
 }
 
 // reader reads until ctx ends. After every resumeEvery reads, it disconnects for delayMillis and

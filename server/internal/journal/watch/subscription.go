@@ -3,10 +3,10 @@ package watch
 import (
 	"context"
 	"slices"
-	"sort"
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/lockname"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
@@ -200,7 +200,7 @@ func (s *Subscription) matches(n uint64) (found bool) {
 		return s.ring.at(n).session == s.session
 	}
 	if event := s.ring.item(n).Event; event.Namespace == s.namespace {
-		forEachName(&event, func(name string) { found = found || hasPathPrefix(name, s.prefix) })
+		forEachName(&event, func(name string) { found = found || lockname.InSubtree(name, s.prefix) })
 	}
 	return found
 }
@@ -235,9 +235,8 @@ func (s *Subscription) markSeen(p position) {
 
 // unread returns the numbers of the topic's events that s has not examined.
 func (s *Subscription) unread() []uint64 {
-	numbers := s.topic.numbers
-	i := sort.Search(len(numbers), func(i int) bool { return numbers[i] >= s.next })
-	return numbers[i:]
+	i, _ := slices.BinarySearch(s.topic.numbers, s.next)
+	return s.topic.numbers[i:]
 }
 
 // attachIfCaughtUp adds s to its topic if it has reached the end of the ring.
