@@ -6,6 +6,7 @@
 package peerport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -157,10 +158,10 @@ func Listen(cfg Config) (*Port, error) {
 		network:     cfg.Network,
 		listener:    l,
 		wrap:        cfg.WrapConn,
-		advertise:   cfg.Advertise,
+		advertise:   cmp.Or(cfg.Advertise, l.Addr().String()),
 		node:        cfg.NodeID,
-		timeout:     cfg.HandshakeTimeout,
-		log:         cfg.Logger,
+		timeout:     cmp.Or(cfg.HandshakeTimeout, defaultHandshakeTimeout),
+		log:         cmp.Or(cfg.Logger, slog.Default()),
 		handshakes:  make(chan struct{}, maxHandshakes),
 		contactedBy: make(chan string, 1),
 		closed:      make(chan struct{}),
@@ -171,20 +172,11 @@ func Listen(cfg Config) (*Port, error) {
 		standing:      cfg.Standing,
 		onForeign:     cfg.OnForeign,
 	}
-	if p.advertise == "" {
-		p.advertise = l.Addr().String()
-	}
-	if p.timeout == 0 {
-		p.timeout = defaultHandshakeTimeout
-	}
 	if p.wrap == nil {
 		p.wrap = func(c net.Conn) net.Conn { return c }
 	}
 	if p.standing == nil {
 		p.standing = func() Standing { return Standing{} }
-	}
-	if p.log == nil {
-		p.log = slog.Default()
 	}
 	p.SetClusterID(cfg.ClusterID)
 	p.raft = newListener(addr(p.advertise))

@@ -86,9 +86,8 @@ func classify(command lockcmd.Command) (policy flushPolicy, shedsLoad bool) {
 	case *lockcmd.EnableSharding, *lockcmd.AttachDirectory, *lockcmd.SetPlacement, *lockcmd.Reconcile,
 		*lockcmd.UpdateDirectory, *lockcmd.SyncTokens, *lockcmd.ImportTombstones:
 		return immediate, true // a move is a remedy for an overloaded cluster
-	case *lockcmd.RequestRelease, *lockcmd.ClearTombstone, *lockcmd.Freeze, *lockcmd.Thaw:
-		return immediate, false
-	case *lockcmd.OpenSession, *lockcmd.CloseSession, *lockcmd.Release, *lockcmd.Convert, *lockcmd.CreateToken,
+	case *lockcmd.RequestRelease, *lockcmd.ClearTombstone, *lockcmd.Freeze, *lockcmd.Thaw,
+		*lockcmd.OpenSession, *lockcmd.CloseSession, *lockcmd.Release, *lockcmd.Convert, *lockcmd.CreateToken,
 		*lockcmd.Renew, *lockcmd.Cancel, *lockcmd.Bootstrap, *lockcmd.SetSemantics, *lockcmd.Recover,
 		*lockcmd.BeginTerm, *lockcmd.EndGrace:
 		return immediate, false

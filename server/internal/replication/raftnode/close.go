@@ -33,6 +33,16 @@ func (n *Node) stop(err error) {
 	})
 }
 
+// sleep waits for d. It returns false if the node stops first.
+func (n *Node) sleep(d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-n.stopped:
+		return false
+	}
+}
+
 // shutdownWhenStopped shuts Raft down once the node fails or is marked as stopped.
 func (n *Node) shutdownWhenStopped() {
 	select {

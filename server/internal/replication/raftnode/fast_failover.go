@@ -149,9 +149,7 @@ func (n *Node) waitForSlot(leader string, rank int) bool {
 		if wait <= 0 {
 			return true
 		}
-		select {
-		case <-time.After(wait):
-		case <-n.stopped:
+		if !n.sleep(wait) {
 			return false
 		}
 	}
@@ -188,9 +186,7 @@ func (n *Node) refusesConnections(id, address string) bool {
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return true
 		}
-		select {
-		case <-time.After(probeInterval):
-		case <-n.stopped:
+		if !n.sleep(probeInterval) {
 			return false
 		}
 	}

@@ -51,9 +51,7 @@ func (n *Node) establishLeadership() bool {
 	n.guard.CaughtUp(guardHost{n}.State().Last)
 	// Retry here, because a single node never steps down and would get no second chance.
 	for !n.ensureBootstrapped() || !n.ensureMigrated() {
-		select {
-		case <-time.After(retryInterval):
-		case <-n.stopped:
+		if !n.sleep(retryInterval) {
 			return false
 		}
 		if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != term {

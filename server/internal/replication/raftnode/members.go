@@ -301,7 +301,7 @@ func (m *membership) detectRemoval(index uint64, c raft.Configuration) bool {
 // onConfiguration is called for every committed configuration.
 func (n *Node) onConfiguration(index uint64, c raft.Configuration) {
 	if n.members.detectRemoval(index, c) {
-		n.stopAsRemoved()
+		n.Removed()
 		return
 	}
 	if n.Added() {
@@ -328,13 +328,10 @@ func (n *Node) Has(id string) bool {
 // ErrRemoved is returned by Node.Err after the node was removed from its cluster.
 var ErrRemoved = errors.New("this node was removed from its cluster")
 
-// Removed stops this node permanently. Call it when the leader reports that the node was removed
-// while it was offline.
-func (n *Node) Removed() { n.stopAsRemoved() }
-
-// stopAsRemoved records the removal and stops the node. It does nothing if the node has already
-// stopped, because the directory may then be unlocked.
-func (n *Node) stopAsRemoved() {
+// Removed records that this node was removed, and stops it permanently. Call it when the leader reports
+// that the node was removed while it was offline. It does nothing if the node has already stopped,
+// because the directory may then be unlocked.
+func (n *Node) Removed() {
 	n.members.removeOnce.Do(func() {
 		select {
 		case <-n.stopped:

@@ -142,7 +142,7 @@ func newNode(cfg Config) *Node {
 		dir:            cfg.Dir,
 		streams:        cfg.Streams,
 		timing:         cfg.Timing.orDefault(),
-		log:            cfg.Logger,
+		log:            cmp.Or(cfg.Logger, slog.Default()).With("node", cfg.Dir.NodeID()),
 		observer:       cfg.Observer,
 		firstCommands:  cfg.FirstCommands,
 		metrics:        newMetrics(),
@@ -153,13 +153,9 @@ func newNode(cfg Config) *Node {
 		closedStreams:  make(chan string, maxClosedStreams),
 		stopped:        make(chan struct{}),
 	}
-	if n.log == nil {
-		n.log = slog.Default()
-	}
 	if n.observer == nil {
 		n.observer = nopObserver{}
 	}
-	n.log = n.log.With("node", cfg.Dir.NodeID())
 	n.recordLeaderLost()
 	onFatal := cfg.OnFatal
 	if onFatal == nil {

@@ -80,7 +80,7 @@ func TestRemovalAfterStopIsIgnored(t *testing.T) {
 	m.mustStart(true)
 	m.waitLeading()
 	m.stop(nil)
-	m.stopAsRemoved()
+	m.Removed()
 	m.mustClose()
 	m.mustStart(false)
 }

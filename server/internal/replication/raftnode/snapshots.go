@@ -69,10 +69,7 @@ func (n *Node) runSnapshots() {
 		}
 		if err := n.Snapshot(context.Background()); err != nil && !errors.Is(err, ErrStopped) {
 			n.log.Warn("failed to take a snapshot", "error", err)
-			select {
-			case <-time.After(snapshotRetryInterval):
-			case <-n.stopped:
-			}
+			n.sleep(snapshotRetryInterval)
 		}
 	}
 }

@@ -198,8 +198,7 @@ func (n *Node) bootstrap(conf *raft.Config, logs raft.LogStore) error {
 
 // startError converts err to a *datadir.StartError.
 func (n *Node) startError(err error) error {
-	var start *datadir.StartError
-	if errors.As(err, &start) {
+	if start, ok := errors.AsType[*datadir.StartError](err); ok {
 		return start
 	}
 	e := &datadir.StartError{Failure: datadir.Inaccessible, Dir: n.dir.Path(), Problem: "cannot be used", Err: err}

@@ -78,10 +78,7 @@ func (n *Node) onObservation(o *raft.Observation) bool {
 // this node starts or stops serving as leader.
 func (n *Node) LeaderChanged() <-chan struct{} { return n.leaderChanged.wait() }
 
-func (n *Node) recordLeaderLost() {
-	now := time.Now()
-	n.leaderLostAt.Store(&now)
-}
+func (n *Node) recordLeaderLost() { n.leaderLostAt.Store(new(time.Now())) }
 
 // Members returns the latest known configuration, which may not be committed yet.
 func (n *Node) Members() []Member {

@@ -55,11 +55,7 @@ func Unseal(cipher encryption.Cipher, index uint64, l *raft.Log) error {
 // LastIndexWithOtherKey returns the last entry that is not encrypted with key, or 0 if there is
 // none.
 func (s *LogStore) LastIndexWithOtherKey(key encryption.KeyID) (uint64, error) {
-	first, err := s.FirstIndex()
-	if err != nil {
-		return 0, err
-	}
-	last, err := s.LastIndex()
+	first, last, err := s.bounds()
 	if err != nil {
 		return 0, err
 	}

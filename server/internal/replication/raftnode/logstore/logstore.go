@@ -64,6 +64,14 @@ func (s *LogStore) timed(op string, f func() error) error {
 	return s.watchdog.Watch(op, func() error { return datadir.Guard(op, f) })
 }
 
+// bounds returns the first and the last index of the log.
+func (s *LogStore) bounds() (first, last uint64, err error) {
+	if first, err = s.FirstIndex(); err == nil {
+		last, err = s.LastIndex()
+	}
+	return first, last, err
+}
+
 // FirstIndex implements raft.LogStore.
 func (s *LogStore) FirstIndex() (index uint64, err error) {
 	err = s.read("read the first index of the log", func() error {
@@ -127,11 +135,7 @@ func (s *LogStore) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore. It deletes in chunks, a prefix from its low end and a
 // suffix from its high end, so that a crash between chunks leaves no gap.
 func (s *LogStore) DeleteRange(from, to uint64) error {
-	first, err := s.FirstIndex()
-	if err != nil {
-		return err
-	}
-	last, err := s.LastIndex()
+	first, last, err := s.bounds()
 	if err != nil {
 		return err
 	}
@@ -176,11 +180,7 @@ func (s *LogStore) DeleteRange(from, to uint64) error {
 // The log is stale if it ends before the snapshot or has another term at snapIndex. A crash during
 // a snapshot install leaves such a log, which may hold entries that were never committed.
 func (s *LogStore) Verify(snapIndex, snapTerm uint64) (stale bool, err error) {
-	first, err := s.FirstIndex()
-	if err != nil {
-		return false, err
-	}
-	last, err := s.LastIndex()
+	first, last, err := s.bounds()
 	if err != nil {
 		return false, err
 	}
