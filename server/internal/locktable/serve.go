@@ -148,10 +148,8 @@ func (t *Table) countOvertakesOnLocks(r *state.Request, until *state.Request) {
 
 func (t *Table) addOvertaker(w *state.Request, by lockcmd.Index) {
 	t.state.Meter.Add(state.EntitySteps + len(w.Overtakers)/4)
-	for _, i := range w.Overtakers {
-		if i == by {
-			return
-		}
+	if slices.Contains(w.Overtakers, by) {
+		return
 	}
 	t.state.Store.Touch(w.Header())
 	w.Overtakers = append(w.Overtakers, by)

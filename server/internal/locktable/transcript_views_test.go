@@ -21,7 +21,7 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 		}
 	case "list":
 		ns, after := in.text("ns", lockcmd.DefaultNamespace), in.text("after", "")
-		locks, more := view.Locks(t, ns, in.next(), after, int(in.number("limit", 1000)))
+		locks, more := view.LocksIn(t, ns, []string{in.next()}, after, int(in.number("limit", 1000)))
 		for _, l := range locks {
 			out = append(out, fmt.Sprintf("%s: %d held, %d waiting, %d tombstones",
 				l.Name, l.HoldersTotal, l.WaitersTotal, len(l.Tombstones)))
@@ -29,7 +29,7 @@ func (s *script) view(in *inputLine) (out []string, ok bool) {
 		out = andMore(out, more)
 	case "sessions":
 		ns, after := in.text("ns", lockcmd.DefaultNamespace), lockcmd.SessionID(in.number("after", 0))
-		sessions, more := view.Sessions(t, ns, after, int(in.number("limit", 1000)))
+		sessions, more := view.SessionsOf(t, "", ns, after, int(in.number("limit", 1000)))
 		for _, v := range sessions {
 			out = append(out, formatSession(v))
 		}

@@ -84,10 +84,8 @@ func (q Quota) SameScope(other Quota) bool {
 
 // Scope returns "namespace NAME" or "principal NAME".
 func (q Quota) Scope() string {
-	if q.Namespace != "" {
-		return "namespace " + q.Namespace
-	}
-	return "principal " + q.Principal
+	field, value := q.target()
+	return field + " " + value
 }
 
 func describeLocks(namespace, prefix string) string {

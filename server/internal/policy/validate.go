@@ -187,8 +187,7 @@ func checkNamespace(namespace string) *Error {
 }
 
 func nameError(field string, err error) *Error {
-	var invalid *lockname.Error
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*lockname.Error](err); ok {
 		return &Error{field, invalid.Problem, invalid.Limit}
 	}
 	return nil

@@ -30,7 +30,7 @@ func TestDeadlockReportOutlivesItsSessions(t *testing.T) {
 		config.History.Applied(&journal.Entry{Appended: start.Add(time.Duration(index) * time.Second), Commands: commands, Effects: effects})
 	}
 	apply(openSessionCommand("first"), openSessionCommand("second"))
-	sessions, _ := view.Sessions(node.table, lockcmd.DefaultNamespace, 0, 2)
+	sessions, _ := view.SessionsOf(node.table, "", lockcmd.DefaultNamespace, 0, 2)
 	for i, name := range []string{"a", "b", "b", "a"} {
 		apply(&lockcmd.Acquire{
 			Caller: lockcmd.Caller{Session: sessions[i%2].ID, Request: uint64(i + 1)}, Owner: "o", WaitLimit: 60_000,

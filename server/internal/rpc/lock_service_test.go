@@ -70,7 +70,7 @@ func TestListLocksBoundsCopiedClaims(t *testing.T) {
 		}
 		return acquire
 	})
-	if locks, more := view.Locks(n.table, lockcmd.DefaultNamespace, "", "", 1000); len(locks) != 1 || !more {
+	if locks, more := view.LocksIn(n.table, lockcmd.DefaultNamespace, []string{""}, "", 1000); len(locks) != 1 || !more {
 		t.Errorf("got %d locks with 6,400 claims each, want 1 and another page", len(locks))
 	}
 }

@@ -36,7 +36,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 	waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*capacity.CheckInterval })
 
 	var sessions []view.SessionView
-	old.node.View(func(table *locktable.Table) { sessions, _ = view.Sessions(table, lockcmd.DefaultNamespace, 0, 1) })
+	old.node.View(func(table *locktable.Table) { sessions, _ = view.SessionsOf(table, "", lockcmd.DefaultNamespace, 0, 1) })
 	if err := old.submit(t.Context(), &lockcmd.RevokeSession{Session: sessions[0].ID}); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ func (p *pair) diffViews(index uint64, backlog bool) string {
 	namespace := []string{"default", "other"}[index%2]
 	names := lockNames(p.model, namespace)
 	var seen []string
-	views, _ := view.Locks(p.table, namespace, "", "", math.MaxInt)
+	views, _ := view.LocksIn(p.table, namespace, []string{""}, "", math.MaxInt)
 	for _, v := range views {
 		seen = append(seen, v.Name)
 	}
@@ -150,7 +150,7 @@ func ownerOf(session lockcmd.SessionID, key string) string {
 
 func sessionsInTable(t *locktable.Table, namespace string) string {
 	var b strings.Builder
-	views, _ := view.Sessions(t, namespace, 0, math.MaxInt)
+	views, _ := view.SessionsOf(t, "", namespace, 0, math.MaxInt)
 	for _, s := range views {
 		fmt.Fprintf(&b, sessionFormat, s.ID, s.Principal, s.Metadata, s.TTL, s.Deadline, s.OpenedAt, s.Implicit,
 			s.Grants, s.Waiting)

@@ -60,7 +60,7 @@ func (f *future) runUntil(end lockcmd.Millis) lockcmd.Millis {
 // tombstones returns the deadline of each tombstone.
 func (f *future) tombstones(namespace string) map[lockcmd.GrantID]lockcmd.Millis {
 	deadlines := map[lockcmd.GrantID]lockcmd.Millis{}
-	locks, _ := view.Locks(f.table, namespace, "", "", pageSize)
+	locks, _ := view.LocksIn(f.table, namespace, []string{""}, "", pageSize)
 	for i := range locks {
 		for _, ts := range view.Lock(f.table, namespace, locks[i].Name).Tombstones {
 			deadlines[ts.Grant] = ts.Until

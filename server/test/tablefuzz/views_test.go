@@ -46,7 +46,7 @@ func (w *world) readViews() {
 
 func (w *world) readLocks(namespace string) {
 	now := w.table.Time()
-	locks, _ := view.Locks(w.table, namespace, "", "", pageSize)
+	locks, _ := view.LocksIn(w.table, namespace, []string{""}, "", pageSize)
 	for i := range locks {
 		lock := protoconv.Lock(new(view.Lock(w.table, namespace, locks[i].Name)), now)
 		if partial.Visible(lock.GetName()) {
@@ -79,7 +79,7 @@ func (w *world) browse(namespace string) {
 	checkRedacted(&v1.ListWaitsResponse{Waits: protoconv.Waits(waits, now)})
 	view.CurrentWaits(w.table, namespace, "", pageSize)
 	view.OldestGrants(w.table, namespace, "", 2, func(string, lockcmd.GrantHolder) {})
-	view.Sessions(w.table, namespace, 0, 2)
+	view.SessionsOf(w.table, "", namespace, 0, 2)
 }
 
 func (w *world) readSession(s *session) {

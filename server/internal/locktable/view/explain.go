@@ -51,11 +51,7 @@ func ExplainRequest(t *locktable.Table, session lockcmd.SessionID, request uint6
 // ExplainLock is ExplainRequest for the last waiter on a lock.
 func ExplainLock(t *locktable.Table, namespace, name string, limit int) Explanation {
 	st := locktable.StateOf(t)
-	ns := st.Namespaces[namespace]
-	if ns == nil {
-		return Explanation{}
-	}
-	l := ns.Find(name)
+	l := findLock(st, namespace, name)
 	if l == nil || l.Last == nil {
 		return Explanation{}
 	}

@@ -13,14 +13,9 @@ import (
 // name index.
 const MaxPageSubtrees = 32
 
-// Locks returns up to limit locks in the subtree of prefix whose names sort after the given one, in
-// name order. more reports whether another page follows.
-func Locks(t *locktable.Table, namespace, prefix, after string, limit int) (locks []LockView, more bool) {
-	return LocksIn(t, namespace, []string{prefix}, after, limit)
-}
-
-// LocksIn is like Locks for the union of disjoint subtrees. Its cost does not depend on the number of
-// locks outside them.
+// LocksIn returns up to limit locks in the disjoint subtrees of prefixes whose names sort after the given
+// one, in name order. more reports whether another page follows. Its cost does not depend on the number
+// of locks outside the subtrees.
 func LocksIn(t *locktable.Table, namespace string, prefixes []string, after string, limit int) (locks []LockView, more bool) {
 	ns := locktable.StateOf(t).Namespaces[namespace]
 	if ns == nil {

@@ -104,12 +104,18 @@ type TombstoneView struct {
 // Lock describes one lock. The view of an unused name has only Name and Freeze set.
 func Lock(t *locktable.Table, namespace, name string) LockView {
 	st := locktable.StateOf(t)
-	if ns := st.Namespaces[namespace]; ns != nil {
-		if l := ns.Find(name); l != nil {
-			return lockView(l)
-		}
+	if l := findLock(st, namespace, name); l != nil {
+		return lockView(l)
 	}
 	return LockView{Name: name, Freeze: freezeOn(st, namespace, name)}
+}
+
+// findLock returns the lock with the given name, or nil if the name is not in use.
+func findLock(st *state.State, namespace, name string) *state.Lock {
+	if ns := st.Namespaces[namespace]; ns != nil {
+		return ns.Find(name)
+	}
+	return nil
 }
 
 func holderView(st *state.State, h *state.Hold) HolderView {
@@ -183,14 +189,9 @@ func SessionOwner(t *locktable.Table, id lockcmd.SessionID) (principal, namespac
 	return s.Principal, s.Namespace, true
 }
 
-// Sessions returns up to limit live sessions of a namespace with IDs greater than after, in ID
-// order. more reports whether another page follows.
-func Sessions(t *locktable.Table, namespace string, after lockcmd.SessionID, limit int) (sessions []SessionView, more bool) {
-	return SessionsOf(t, "", namespace, after, limit)
-}
-
-// SessionsOf is like Sessions for the sessions of one principal. The empty principal matches all,
-// as does the namespace policy.Wildcard.
+// SessionsOf returns up to limit live sessions of a principal in a namespace with IDs greater than after,
+// in ID order. The empty principal matches all, as does the namespace policy.Wildcard. more reports
+// whether another page follows.
 func SessionsOf(t *locktable.Table, principal, namespace string, after lockcmd.SessionID, limit int) (sessions []SessionView, more bool) {
 	var first []*state.Session
 	last := lockcmd.SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page

@@ -77,8 +77,9 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 	if err != nil {
 		return nil, err
 	}
-	start, waiters, earlier := t.Time(), map[lockcmd.Index]WaiterView{}, maps.Clone(locktable.StateOf(t).Tombstones)
-	for _, ns := range locktable.StateOf(t).Namespaces {
+	st := locktable.StateOf(t)
+	start, waiters, earlier := t.Time(), map[lockcmd.Index]WaiterView{}, maps.Clone(st.Tombstones)
+	for _, ns := range st.Namespaces {
 		ns.SweepAll() // the subtable omits the backlog, which may have had waiters to grant
 		for r := ns.Order.First; r != nil; r = r.Order.Next {
 			waiters[r.Arrival] = waiterView(r)
@@ -86,7 +87,7 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 	}
 	steps := 0
 	apply := func(at lockcmd.Millis, commands ...lockcmd.Command) {
-		effects := t.Apply(lockcmd.Batch{Index: t.Index() + 1, Stamp: at, Version: locktable.StateOf(t).Globals.Version, Commands: commands})
+		effects := t.Apply(lockcmd.Batch{Index: t.Index() + 1, Stamp: at, Version: st.Globals.Version, Commands: commands})
 		steps += effects.Steps
 		for _, e := range effects.Events {
 			if e.Kind == lockcmd.EventOutcome {
@@ -96,13 +97,13 @@ func (p *RevokePreview) Simulate() (outcomes []PredictedOutcome, err error) {
 	}
 	apply(start, p.command)
 	end := start
-	for id, ts := range locktable.StateOf(t).Tombstones {
+	for id, ts := range st.Tombstones {
 		if earlier[id] == nil {
 			end = max(end, ts.Deadline)
 		}
 	}
-	for skipHolderTimers(locktable.StateOf(t)); steps <= previewSteps && len(locktable.StateOf(t).Deadlines) > 0 && locktable.StateOf(t).Deadlines[0].At <= end; skipHolderTimers(locktable.StateOf(t)) {
-		apply(locktable.StateOf(t).Deadlines[0].At)
+	for skipHolderTimers(st); steps <= previewSteps && len(st.Deadlines) > 0 && st.Deadlines[0].At <= end; skipHolderTimers(st) {
+		apply(st.Deadlines[0].At)
 	}
 	if steps > previewSteps {
 		p.Incomplete = true

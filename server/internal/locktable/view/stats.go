@@ -158,12 +158,11 @@ func hasBacklogIn(st *state.State, namespace string) bool {
 // upgradesBelow returns the waiting upgrades of names below prefix that are not in its queue, because they do
 // not change their grant's mode there. complete is false if prefix has too many holders to examine.
 func upgradesBelow(st *state.State, namespace, prefix string) (upgrades []*state.Request, complete bool) {
-	ns := st.Namespaces[namespace]
-	if ns == nil || prefix == "" {
+	if prefix == "" {
 		return nil, true
 	}
-	l := ns.Find(prefix)
-	if l == nil || l.Queued == ns.Order.Len {
+	l := findLock(st, namespace, prefix)
+	if l == nil || l.Queued == l.NS.Order.Len {
 		return nil, true
 	}
 	scanned := 0

@@ -90,8 +90,7 @@ func LockCount(t *locktable.Table, namespace string) int {
 
 // InUse reports whether a name has a holder, waiter or tombstone (HF-1.4).
 func InUse(t *locktable.Table, namespace, name string) bool {
-	ns := locktable.StateOf(t).Namespaces[namespace]
-	return ns != nil && ns.Find(name) != nil
+	return findLock(locktable.StateOf(t), namespace, name) != nil
 }
 
 // smallest selects the least values of a sequence, while storing at most twice as many.

@@ -171,12 +171,7 @@ func cycleEdges(cycle []*state.Owner) []cycleEdge {
 }
 
 func waitsFor(o *state.Owner, other *state.Owner) bool {
-	for _, r := range o.Requests {
-		if edgeTo(r, other) != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(o.Requests, func(r *state.Request) bool { return edgeTo(r, other) != nil })
 }
 
 // isPreferredVictim reports whether r should be aborted rather than s. The lower priority loses,

@@ -114,11 +114,7 @@ func DeclarationBytes(d *lockcmd.Declaration, st *State) int {
 	if d == nil || st.IsV0() {
 		return d.Size()
 	}
-	names := 0
-	for _, c := range d.Claims {
-		names += 1 + strings.Count(c.Name, "/")
-	}
-	return d.Size() + declaredNameSize*min(names, lockcmd.MaxDeclaredNames)
+	return d.Size() + declaredNameSize*min(lockcmd.Segments(d.Claims), lockcmd.MaxDeclaredNames)
 }
 
 func holdBytes(name string) int64 { return int64(holdSize + len(name)) }

@@ -237,12 +237,7 @@ func (j *Job) Count(named []lockcmd.Claim, suspended bool, sign int32) {
 		}
 		n.Resource.count(n.Held, -1)
 		n.Modes[c.Mode] += sign
-		n.Held = lockcmd.Claim{Take: n.Held.Take + take}
-		for m := range lockcmd.ModeCount {
-			if n.Modes[m] > 0 {
-				n.Held.Mode = n.Held.Mode.Join(m)
-			}
-		}
+		n.Held = lockcmd.Claim{Mode: n.Modes.Join(), Take: n.Held.Take + take}
 		n.Resource.count(n.Held, +1)
 	}
 }

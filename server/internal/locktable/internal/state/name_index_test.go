@@ -120,7 +120,7 @@ func listNames(t *locktable.Table, prefix string) (names []string) {
 	after := ""
 	for more := true; more; {
 		var page []view.LockView
-		page, more = view.Locks(t, lockcmd.DefaultNamespace, prefix, after, 1000)
+		page, more = view.LocksIn(t, lockcmd.DefaultNamespace, []string{prefix}, after, 1000)
 		for _, l := range page {
 			names = append(names, l.Name)
 			after = l.Name

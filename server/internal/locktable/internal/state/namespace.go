@@ -1,8 +1,9 @@
 package state
 
 import (
+	"cmp"
+	"maps"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -135,12 +136,7 @@ func (ns *Namespace) findAndCacheParent(name string, next *Lock) *Lock {
 }
 
 func (st *State) NamespacesByName() []*Namespace {
-	all := make([]*Namespace, 0, len(st.Namespaces))
-	for _, ns := range st.Namespaces {
-		all = append(all, ns)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Name < all[j].Name })
-	return all
+	return slices.SortedFunc(maps.Values(st.Namespaces), func(a, b *Namespace) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 // ExpandClaims expands claims into a scratch buffer. The result is valid until the next call.

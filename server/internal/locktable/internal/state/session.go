@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"iter"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/list"
@@ -33,12 +35,7 @@ func (s *Session) InNamespace(namespace string) bool {
 func (s *Session) IsEvicted() bool { return s.Ended == lockcmd.Restored || s.Ended == lockcmd.Moved }
 
 func (st *State) SessionsByID() []*Session {
-	all := make([]*Session, 0, len(st.Sessions))
-	for _, s := range st.Sessions {
-		all = append(all, s)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].ID < all[j].ID })
-	return all
+	return slices.SortedFunc(maps.Values(st.Sessions), func(a, b *Session) int { return cmp.Compare(a.ID, b.ID) })
 }
 
 // EachGrant yields the session's grants in ID order, including ending ones.

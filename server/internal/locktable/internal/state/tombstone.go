@@ -1,8 +1,10 @@
 package state
 
 import (
+	"cmp"
 	"iter"
-	"sort"
+	"maps"
+	"slices"
 
 	"github.com/tidwall/btree"
 
@@ -91,12 +93,7 @@ func (l *Lock) EachTombstone() iter.Seq[*Tombstone] {
 }
 
 func (st *State) TombstonesByGrant() []*Tombstone {
-	all := make([]*Tombstone, 0, len(st.Tombstones))
-	for _, ts := range st.Tombstones {
-		all = append(all, ts)
-	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Grant < all[j].Grant })
-	return all
+	return slices.SortedFunc(maps.Values(st.Tombstones), func(a, b *Tombstone) int { return cmp.Compare(a.Grant, b.Grant) })
 }
 
 // Usage returns what the tombstone counts toward its tenant's quotas. A minimum hold can last for
