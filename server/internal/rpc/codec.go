@@ -65,9 +65,8 @@ func unmarshalProto(data []byte, m proto.Message) *v1.Error {
 	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, m) == nil {
 		return nil
 	}
-	err := apierror.Invalid("body", "not a valid "+string(proto.MessageName(m)), "")
-	err.Hint = "check the message type, and that all strings are valid UTF-8"
-	return err
+	return apierror.WithHint(apierror.Invalid("body", "not a valid "+string(proto.MessageName(m)), ""),
+		"check the message type, and that all strings are valid UTF-8")
 }
 
 func (c *codec) Name() string { return c.name }

@@ -50,10 +50,7 @@ func (s *Services) beginRead(ctx context.Context, stale bool, need guard.Require
 			return apierror.ToConnect(err)
 		}
 	}
-	if err := admission.AcquireReadPermit(ctx); err != nil {
-		return apierror.ToConnect(err)
-	}
-	return nil
+	return apierror.ToConnect(admission.AcquireReadPermit(ctx))
 }
 
 // viewTable is the second half of readTable. A long read calls it repeatedly.

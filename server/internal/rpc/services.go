@@ -174,10 +174,7 @@ func (s *Services) Stop() { s.router.Stop() }
 
 // WaitLinearizable blocks until this node has applied every command committed before the call.
 func (s *Services) WaitLinearizable(ctx context.Context) error {
-	if err := s.router.WaitLinearizable(ctx); err != nil {
-		return apierror.ToConnect(err)
-	}
-	return nil
+	return apierror.ToConnect(s.router.WaitLinearizable(ctx))
 }
 
 // RecordOwnAction runs an administrative action that this node has decided on, and records it in the

@@ -58,6 +58,12 @@ func Unsupported(kind string, value any) *v1.Error {
 	return detail
 }
 
+// WithHint sets the hint of detail, which tells the user what to do next, and returns detail.
+func WithHint(detail *v1.Error, hint string) *v1.Error {
+	detail.Hint = hint
+	return detail
+}
+
 // Truncate shortens client input to 64 bytes so that it can be quoted in a message.
 func Truncate(input string) string {
 	const maxBytes = 64

@@ -39,7 +39,7 @@ func WithForwarded(ctx context.Context, forwarded *peerv1.Identity) context.Cont
 // CheckForwarded fails with UNAUTHENTICATED if an identity is missing or its API token has been
 // revoked. The leader calls it for every write, because the receiving node may lag (HF-15.6).
 func (g *Guard) CheckForwarded(ctx context.Context, id *peerv1.Identity) *v1.Error {
-	if err := g.checkCredential(g.state(), id.GetPrincipal(), id.GetTokenId()); err != nil {
+	if err := g.checkCredential(g.AdmissionState(), id.GetPrincipal(), id.GetTokenId()); err != nil {
 		return g.rejectCredential(ctx, Caller(WithForwarded(ctx, id)), err)
 	}
 	return nil

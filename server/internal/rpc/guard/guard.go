@@ -67,12 +67,10 @@ func New(config Config) *Guard {
 func (g *Guard) Enabled() bool { return g.config.Authenticator != nil }
 
 // Policy returns the policy that this node has applied.
-func (g *Guard) Policy() *policy.Policy { return g.state().Policy }
+func (g *Guard) Policy() *policy.Policy { return g.AdmissionState().Policy }
 
 // AdmissionState returns the policy, API tokens and placements that this node has applied.
-func (g *Guard) AdmissionState() *lockcmd.AdmissionState { return g.state() }
-
-func (g *Guard) state() *lockcmd.AdmissionState {
+func (g *Guard) AdmissionState() *lockcmd.AdmissionState {
 	state, _ := g.config.State()
 	return state
 }
@@ -145,7 +143,7 @@ func (r Requirement) MetBy(access *policy.Access) bool {
 // if not, with UNAUTHENTICATED if the caller's API token has been revoked since Authenticate, and with
 // NAMESPACE_UNAVAILABLE if the cluster does not serve the namespace.
 func (g *Guard) Authorize(ctx context.Context, need Requirement) (*policy.Access, *v1.Error) {
-	return g.AuthorizeAt(ctx, g.state(), need)
+	return g.AuthorizeAt(ctx, g.AdmissionState(), need)
 }
 
 // AuthorizeAt is like Authorize, but uses the given policy and API tokens.

@@ -39,7 +39,7 @@ type Tracker struct {
 // the caller's credential stops being valid or no longer meets the requirement. apierror.Detail then
 // extracts the error from its cause.
 func (g *Guard) Track(ctx context.Context, need Requirement) (context.Context, *Tracker) {
-	t := &Tracker{guard: g, need: need, expiry: Caller(ctx).Expiry, arrivedAt: g.state().ArrivedAt(need.Namespace)}
+	t := &Tracker{guard: g, need: need, expiry: Caller(ctx).Expiry, arrivedAt: g.AdmissionState().ArrivedAt(need.Namespace)}
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
 	if g.Enabled() || need.readsNamespace() {
 		g.mu.Lock()
@@ -55,7 +55,7 @@ func (g *Guard) Track(ctx context.Context, need Requirement) (context.Context, *
 func (t *Tracker) Access() (*policy.Access, *v1.Error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.checked != t.guard.state() || !t.expiry.IsZero() && !time.Now().Before(t.expiry) {
+	if t.checked != t.guard.AdmissionState() || !t.expiry.IsZero() && !time.Now().Before(t.expiry) {
 		t.recheck()
 	}
 	return t.access, t.err
@@ -77,7 +77,7 @@ func (t *Tracker) recheck() {
 	if t.err != nil || t.closed {
 		return
 	}
-	t.checked = t.guard.state()
+	t.checked = t.guard.AdmissionState()
 	t.access, t.err = t.guard.reauthorize(t.ctx, t.need)
 	if t.err == nil && t.need.readsNamespace() && t.checked.ArrivedAt(t.need.Namespace) != t.arrivedAt {
 		t.err = apierror.NotServed(t.need.Namespace) // It has left and returned since the last check.

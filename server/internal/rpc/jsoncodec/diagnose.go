@@ -54,9 +54,8 @@ func diagnose(data []byte, message protoreflect.MessageDescriptor, err error) *v
 	if detail := w.object(message, ""); detail != nil && !w.malformed {
 		return detail
 	}
-	detail := apierror.Invalid("body", fmt.Sprintf("invalid JSON at line %d, column %d: %s", line, column, w.cause), "")
-	detail.Hint = "check the quotes, commas and braces near that position"
-	return detail
+	return apierror.WithHint(apierror.Invalid("body", fmt.Sprintf("invalid JSON at line %d, column %d: %s", line, column, w.cause), ""),
+		"check the quotes, commas and braces near that position")
 }
 
 func offsetOf(data []byte, line, column int) int64 {
@@ -164,9 +163,8 @@ func enumError(enum protoreflect.EnumDescriptor, cause, path string) *v1.Error {
 	if enum.FullName() == "holdfast.v1.Mode" {
 		reason = apierror.InvalidMode
 	}
-	detail := apierror.ForField(reason, path, cause, "")
-	detail.Hint = "one of " + strings.Join(known, ", ")
-	return detail
+	return apierror.WithHint(apierror.ForField(reason, path, cause, ""),
+		"one of "+strings.Join(known, ", "))
 }
 
 // durationError reports a malformed duration, or one beyond protojson's range of 10,000 years.

@@ -24,8 +24,7 @@ func RequireNamespace(namespace string) *v1.Error {
 	if namespace == "" {
 		return apierror.Invalid("namespace", "required", "")
 	}
-	_, err := ParseNamespace(namespace)
-	return err
+	return checkNamespace(namespace)
 }
 
 // CheckClusterName validates a reference to the name of a sharded cluster.

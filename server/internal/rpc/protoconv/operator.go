@@ -86,18 +86,6 @@ func PendingReleaseRequest(g *lockcmd.GrantInfo, stamp *v1.Stamp) *v1.EventsResp
 	}
 }
 
-func notFrozenError() *v1.Error {
-	detail := apierror.Invalid("prefix", "no freeze has exactly this prefix", "")
-	detail.Hint = "nothing was thawed; `holdfast freezes` lists the frozen prefixes of a namespace"
-	return detail
-}
-
-func noSuchTombstoneError(grant lockcmd.GrantID) *v1.Error {
-	detail := apierror.Invalid("grant_id", fmt.Sprintf("grant %d has no tombstone on this name", grant), "")
-	detail.Hint = "it may have expired; `holdfast get NAME` lists the minimum holds and lock delays"
-	return detail
-}
-
 func tooManyFreezesError(a Applied) *v1.Error {
 	scope := "the namespace"
 	if a.Limit >= lockcmd.MaxFreezes {

@@ -18,9 +18,7 @@ const newNonceHint = "use a new nonce for each request, and reuse one only to re
 // rejectionError returns the API error for a command that the lock table rejected.
 func rejectionError(a Applied) *v1.Error {
 	subject := a.Command.Subject()
-	if subject.Session == 0 {
-		subject.Session = a.Session
-	}
+	subject.Session = cmp.Or(subject.Session, a.Session)
 	detail := describeRejection(subject, a)
 	detail.Hint = cmp.Or(revokeHint(a), detail.Hint)
 	detail.Ended = endReasons[a.Ended]
@@ -105,23 +103,26 @@ func describeRejection(subject lockcmd.Subject, a Applied) *v1.Error {
 	case lockcmd.InvalidEpoch:
 		return apierror.Invalid("epoch", "must be greater than the current epoch", fmt.Sprintf("from 1 to %d", uint32(lockcmd.MaxEpoch)))
 	case lockcmd.InvalidVersion:
-		detail := apierror.Invalid("version", "unsupported semantics version", "")
-		detail.Hint = "the request had no effect; it works once every member has been upgraded and is reachable"
-		return detail
+		return apierror.WithHint(apierror.Invalid("version", "unsupported semantics version", ""),
+			"the request had no effect; it works once every member has been upgraded and is reachable")
 	case lockcmd.AccessDenied:
 		return accessDeniedError(a)
 	case lockcmd.NotFrozen:
-		return notFrozenError()
+		return apierror.WithHint(apierror.Invalid("prefix", "no freeze has exactly this prefix", ""),
+			"nothing was thawed; `holdfast freezes` lists the frozen prefixes of a namespace")
 	case lockcmd.NoSuchTombstone:
-		return noSuchTombstoneError(subject.Grant)
+		return apierror.WithHint(apierror.Invalid("grant_id", fmt.Sprintf("grant %d has no tombstone on this name", subject.Grant), ""),
+			"it may have expired; `holdfast get NAME` lists the minimum holds and lock delays")
 	case lockcmd.InvalidPolicy:
 		return apierror.Invalid("policy", a.Err.Error(), "")
 	case lockcmd.RevisionMismatch:
-		return revisionMismatchError(a.Revision)
+		return apierror.WithHint(apierror.Invalid("expected_revision", fmt.Sprintf("the policy is at revision %d", a.Revision), ""),
+			"get the current policy, make your change to it, and try again")
 	case lockcmd.TokenExists:
 		return apierror.Invalid("id", "another token has this ID", "")
 	case lockcmd.TokenNotFound:
-		return tokenNotFoundError()
+		return apierror.WithHint(apierror.Invalid("id", "no token has this ID", ""),
+			"nothing was revoked; `holdfast auth token list` shows the IDs")
 	case lockcmd.TooManyTokens:
 		return tooManyTokensError(a)
 	case lockcmd.NotServed:

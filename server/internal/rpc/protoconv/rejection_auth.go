@@ -44,18 +44,6 @@ func deniedOperation(a Applied) string {
 	return "change the policy or API tokens, which requires the admin action"
 }
 
-func revisionMismatchError(current uint64) *v1.Error {
-	detail := apierror.Invalid("expected_revision", fmt.Sprintf("the policy is at revision %d", current), "")
-	detail.Hint = "get the current policy, make your change to it, and try again"
-	return detail
-}
-
-func tokenNotFoundError() *v1.Error {
-	detail := apierror.Invalid("id", "no token has this ID", "")
-	detail.Hint = "nothing was revoked; `holdfast auth token list` shows the IDs"
-	return detail
-}
-
 func tooManyTokensError(a Applied) *v1.Error {
 	const scope, resource = "the cluster", "API tokens"
 	detail := withLimit(apierror.New(apierror.QuotaExceeded, scope, a.Limit, resource), a, scope, resource)

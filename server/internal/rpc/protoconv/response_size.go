@@ -1,10 +1,9 @@
 package protoconv
 
 import (
-	"strings"
-
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // A renewal of 10 bytes can have a result of 32 KiB, because results describe existing state. These
@@ -77,11 +76,8 @@ func (t *resultTrimmer) trim(a Applied) Applied {
 
 // shortenNames returns a copy of a cause, from which an error gets its field and limit, with short names.
 func shortenNames(cause lockcmd.Cause) *lockcmd.Cause {
-	const maxBytes = 64
 	for i, name := range cause.Names {
-		if len(name) > maxBytes {
-			cause.Names[i] = strings.ToValidUTF8(name[:maxBytes], "") + "..."
-		}
+		cause.Names[i] = apierror.Truncate(name)
 	}
 	return &cause
 }

@@ -44,9 +44,7 @@ func StatsReport(r *stats.Report) *v1.GetStatsResponse {
 		LongestHolders: holderStats(r.LongestHolders), LongestHoldersExact: r.LongestHoldersExact,
 		WorstBlockers: holderStats(r.WorstBlockers),
 	}
-	if !r.Arrival.IsZero() {
-		resp.ArrivalTime = timestamppb.New(r.Arrival)
-	}
+	resp.ArrivalTime = optionalTimestamp(r.Arrival)
 	for i, l := range r.MostContended {
 		resp.MostContended[i].Waited = durationpb.New(l.Waited)
 	}

@@ -87,9 +87,7 @@ func SetExpiresIn(grant *v1.Grant, now lockcmd.Millis) {
 	d := grant.GetDeadlines()
 	var earliest lockcmd.Millis
 	for _, deadline := range [...]lockcmd.Millis{d.GetSessionMs(), d.GetLeaseMs(), d.GetMaxHoldMs(), grant.GetReleaseRequested().GetDeadlineMs()} {
-		if deadline != 0 && (earliest == 0 || deadline < earliest) {
-			earliest = deadline
-		}
+		earliest = lockcmd.EarlierDeadline(earliest, deadline)
 	}
 	if earliest != 0 {
 		grant.ExpiresIn = toDuration(max(earliest-now, 0) * 99 / 100)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -102,17 +103,11 @@ func (p fieldPath) checkGrantID(id int64) *v1.Error {
 
 // parseMode converts a lock mode. An unspecified mode means exclusive.
 func (p fieldPath) parseMode(mode v1.Mode) (lockcmd.Mode, *v1.Error) {
-	switch mode {
-	case v1.Mode_MODE_UNSPECIFIED, v1.Mode_MODE_EXCLUSIVE:
+	if mode == v1.Mode_MODE_UNSPECIFIED {
 		return lockcmd.X, nil
-	case v1.Mode_MODE_INTENTION_SHARED:
-		return lockcmd.IS, nil
-	case v1.Mode_MODE_INTENTION_EXCLUSIVE:
-		return lockcmd.IX, nil
-	case v1.Mode_MODE_SHARED:
-		return lockcmd.S, nil
-	case v1.Mode_MODE_SHARED_INTENTION_EXCLUSIVE:
-		return lockcmd.SIX, nil
+	}
+	if i := slices.Index(modes[:], mode); i >= 0 {
+		return lockcmd.Mode(i), nil
 	}
 	return lockcmd.None, apierror.ForField(apierror.InvalidMode, p.join("mode"),
 		fmt.Sprintf("unknown mode %d", mode), "")

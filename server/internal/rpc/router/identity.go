@@ -62,7 +62,6 @@ func (r *Router) redact(id *peerv1.Identity, response proto.Message, applied ...
 // interruptedError reports a blocking call that lost its credential. The request may have been queued or
 // granted, so the error cannot be UNAUTHENTICATED, which promises no effect (HF-7.3).
 func interruptedError(cause *v1.Error) *v1.Error {
-	err := apierror.New(apierror.OutcomeUnknown, cause.GetMessage())
-	err.Hint = "retry with a valid credential and the same request ID or nonce to get the result"
-	return err
+	return apierror.WithHint(apierror.New(apierror.OutcomeUnknown, cause.GetMessage()),
+		"retry with a valid credential and the same request ID or nonce to get the result")
 }
