@@ -32,8 +32,8 @@ require (
 	github.com/hashicorp/golang-lru/v2 v2.0.7
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270106062743-70b8c5bd08c4
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270106062743-70b8c5bd08c4
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270106065023-963502eaba96
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270106065023-963502eaba96
 	github.com/knadh/koanf/v2 v2.4.1
 	github.com/mediocregopher/radix/v4 v4.1.5
 	github.com/prometheus/client_golang v1.25.0

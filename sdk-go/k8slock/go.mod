@@ -8,7 +8,7 @@ replace (
 )
 
 require (
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270106062743-70b8c5bd08c4
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270106065023-963502eaba96
 	k8s.io/apimachinery v0.37.2
 	k8s.io/client-go v0.37.2
 	k8s.io/klog/v2 v2.140.0
@@ -38,7 +38,7 @@ require (
 	github.com/go-openapi/swag/yamlutils v0.27.1 // indirect
 	github.com/google/gnostic-models v0.7.0 // indirect
 	github.com/google/uuid v1.6.0 // indirect
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270106062743-70b8c5bd08c4 // indirect
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270106065023-963502eaba96 // indirect
 	github.com/json-iterator/go v1.1.12 // indirect
 	github.com/modern-go/concurrent v0.0.0-20180306012644-bacd9c7ef1dd // indirect
 	github.com/modern-go/reflect2 v1.0.3-0.20250322232337-35a7c28c31ee // indirect
