@@ -62,3 +62,8 @@ func (s peerService) EncryptionKeys(ctx context.Context, req *peerv1.EncryptionK
 	}
 	return &peerv1.EncryptionKeysResponse{Member: s.Encryption.Local(ctx, req.GetRotate())}, nil
 }
+
+// Barrier commits an empty log entry through the leader and waits until this node has applied it.
+func (s *Services) Barrier(ctx context.Context) error {
+	return apierror.ToConnect(s.router.WaitLinearizable(ctx))
+}

@@ -12,7 +12,7 @@ import (
 )
 
 func (s *Server) backupSource() backup.Source {
-	return backup.Source{Node: s.node, Barrier: s.services.WaitLinearizable, Key: s.config.EncryptionKey, ServerVersion: s.config.Version}
+	return backup.Source{Node: s.node, Barrier: s.services.Barrier, Key: s.config.EncryptionKey, ServerVersion: s.config.Version}
 }
 
 // saveBackup implements rpc.Config.WriteBackup.

@@ -11,7 +11,7 @@ import (
 func (s *Server) newRotator() *keyrotation.Rotator {
 	return keyrotation.New(keyrotation.Config{
 		Node: s.node, Peers: s.peers, Key: s.config.EncryptionKey, Reencrypt: s.reencrypt, Logger: s.log,
-		Barrier: func(ctx context.Context) error { return s.services.WaitLinearizable(ctx) }, // the services are created later
+		Barrier: func(ctx context.Context) error { return s.services.Barrier(ctx) }, // the services are created later
 		RotateAudit: func(ctx context.Context) error {
 			if log := s.audit.Load(); log != nil {
 				return log.RotateKeys(ctx)
