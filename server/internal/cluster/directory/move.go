@@ -289,7 +289,10 @@ func (r *round) commitMove(ctx context.Context, namespace string, seen *dirv1.En
 		return r.awaitBriefly(ctx, namespace, seen, err)
 	}
 	return n.decide(ctx, "namespace.commit", namespace+" to "+target, func(d *dirv1.Directory) error {
-		if hasEnded(d, namespace, seen) || !same(d.GetClusters()[r.name].GetPinned(), source.GetCluster()) {
+		if hasEnded(d, namespace, seen) {
+			return errConflict
+		}
+		if !same(d.GetClusters()[r.name].GetPinned(), source.GetCluster()) {
 			return errConflict
 		}
 		entry := entryOf(d, namespace)
