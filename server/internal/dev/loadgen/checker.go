@@ -137,22 +137,17 @@ func (c *fifoChecker) handleGap() { c.queue, c.grant, c.complete = nil, 0, false
 // dequeue removes a request from the queue. A granted request must be at the head or, if it never
 // queued, must find the queue empty.
 func (c *fifoChecker) dequeue(w waiter, granted bool) {
-	for i, other := range c.queue {
-		if other != w {
-			continue
-		}
-		if granted && i > 0 {
+	i := slices.Index(c.queue, w)
+	switch {
+	case i == 0:
+		c.queue = c.queue[1:]
+	case i > 0:
+		if granted {
 			c.violations.add("%s was granted to request %d of session %d ahead of %d earlier waiters",
 				c.name, w.request, w.session, i)
 		}
-		if i == 0 {
-			c.queue = c.queue[1:]
-		} else {
-			c.queue = slices.Delete(c.queue, i, i+1)
-		}
-		return
-	}
-	if granted && len(c.queue) > 0 && c.complete {
+		c.queue = slices.Delete(c.queue, i, i+1)
+	case granted && len(c.queue) > 0 && c.complete:
 		c.violations.add("%s was granted to request %d of session %d, bypassing a queue of %d",
 			c.name, w.request, w.session, len(c.queue))
 	}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -109,17 +107,13 @@ func Default(s Scenario) Config {
 
 // Validate checks the configuration. Its errors refer to the flags of `holdfast bench`.
 func (c Config) Validate() error {
-	atLeastOne := map[string]int{"--clients": c.Clients, "--outstanding": c.Outstanding}
-	switch c.Scenario {
-	case Hot, ManyHot, Hold:
-		atLeastOne["--locks"] = c.Locks
-	}
-	for _, flag := range slices.Sorted(maps.Keys(atLeastOne)) {
-		if atLeastOne[flag] < 1 {
-			return fmt.Errorf("%s must be at least 1", flag)
-		}
-	}
 	switch {
+	case c.Clients < 1:
+		return fmt.Errorf("--clients must be at least 1")
+	case c.Locks < 1 && (c.Scenario == Hot || c.Scenario == ManyHot || c.Scenario == Hold):
+		return fmt.Errorf("--locks must be at least 1")
+	case c.Outstanding < 1:
+		return fmt.Errorf("--outstanding must be at least 1")
 	case c.Duration < 0 || c.Duration == 0 && c.Scenario != Hold:
 		return fmt.Errorf("--duration must be positive")
 	case c.WarmUp < 0:

@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -24,8 +25,7 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	violations := &violationLog{}
-	keys := newKeyspace(c, violations)
+	keys := newKeyspace(c, &violationLog{})
 	locks := newLockSet(c, clients, keys)
 	startCPU := cpuTime()
 	elapsed, err := locks.fill(ctx)
@@ -36,10 +36,7 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 	h := &HoldReport{FillSeconds: round3(elapsed.Seconds()), AtEnd: c.AtEnd,
 		PerSecond: perSecond(locks.count.Load(), elapsed.Seconds())}
 	filled := time.Now()
-	holdTime := c.Duration
-	if holdTime == 0 {
-		holdTime = 365 * 24 * time.Hour
-	}
+	holdTime := cmp.Or(c.Duration, 365*24*time.Hour)
 	completed := sleepUntil(ctx, filled.Add(holdTime))
 	h.HeldSeconds = round3(time.Since(filled).Seconds())
 	h.Lost = locks.lost()
@@ -60,7 +57,7 @@ func runHold(ctx context.Context, c Config) (*Report, error) {
 		keys.checkLeaks(r, clients.observer)
 		clients.close()
 	}
-	r.setViolations(violations)
+	r.setViolations(keys.violations)
 	return r, nil
 }
 

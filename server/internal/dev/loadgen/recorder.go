@@ -97,11 +97,7 @@ func (s *shard) recordSuccess(k opKind, client int, intended, ended time.Time) {
 	elapsed := ended.Sub(intended)
 	within := s.r.window.contains(ended)
 	s.mu.Lock()
-	if k == opAcquire {
-		s.granted++
-	} else {
-		s.released++
-	}
+	s.succeeded[k]++
 	if s.r.window.contains(intended) {
 		recordDuration(s.latency[k], elapsed)
 	}
@@ -161,8 +157,7 @@ type totals struct {
 	latency   [numOpKinds]*hdrhistogram.Histogram // operations scheduled to start in the window
 	delay     *hdrhistogram.Histogram             // open loop: actual minus intended start time
 	completed [numOpKinds]int64                   // operations completed in the window
-	granted   int64                               // includes warm-up and drain, as do the counters below
-	released  int64
+	succeeded [numOpKinds]int64                   // includes warm-up and drain, as do the counters below
 	lost      int64
 	errors    map[string]int64
 	firstErr  error
@@ -184,9 +179,8 @@ func (r *recorder) totals() totals {
 		for k := range s.latency {
 			t.latency[k].Merge(s.latency[k])
 			t.completed[k] += s.completed[k]
+			t.succeeded[k] += s.succeeded[k]
 		}
-		t.granted += s.granted
-		t.released += s.released
 		t.lost += s.lost
 		for reason, n := range s.errors {
 			t.errors[reason] += n

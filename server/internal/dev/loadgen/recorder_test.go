@@ -58,8 +58,8 @@ func TestRecorderAppliesWindow(t *testing.T) {
 	if l := latencyOf(got.latency[opAcquire]); l.Count != 2 || l.Max < 400_000 {
 		t.Errorf("latencies %+v, want 10 ms and 410 ms", l)
 	}
-	if got.granted != 5 {
-		t.Errorf("%d grants, want 5 including those outside the window", got.granted)
+	if got.succeeded[opAcquire] != 5 {
+		t.Errorf("%d grants, want 5 including those outside the window", got.succeeded[opAcquire])
 	}
 	if second := r.takeSample().report(1); second.Acquires != 2 {
 		t.Errorf("the series has %d acquires, want 2", second.Acquires)

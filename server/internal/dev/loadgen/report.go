@@ -119,7 +119,7 @@ func (r *Report) setTotals(t totals, w *window) {
 	if t.firstErr != nil {
 		r.firstError, r.FirstError = t.firstErr, t.firstErr.Error()
 	}
-	r.Checks.Grants, r.Checks.Releases, r.Checks.Lost = t.granted, t.released, t.lost
+	r.Checks.Grants, r.Checks.Releases, r.Checks.Lost = t.succeeded[opAcquire], t.succeeded[opRelease], t.lost
 	if r.Operations > 0 {
 		r.Generator.CPUPerOperation = round3(1e6 * r.Generator.CPUSeconds / float64(r.Operations))
 	}

@@ -84,10 +84,7 @@ func (a *arrivalQueue) offer(due int64, limit int) (more int) {
 	for range min(fresh, int64(a.idle)) {
 		a.wake.Signal()
 	}
-	more = min(int(pending)-a.idle, limit-a.workers)
-	if more <= 0 {
-		return 0
-	}
+	more = max(0, min(int(pending)-a.idle, limit-a.workers))
 	a.workers += more
 	return more
 }

@@ -72,21 +72,16 @@ func runSteady(ctx context.Context, c Config) (*Report, error) {
 		return nil, err
 	}
 	defer clients.close()
-	violations := &violationLog{}
-	keys := newKeyspace(c, violations)
+	keys := newKeyspace(c, &violationLog{})
 	if c.Scenario == Hot || c.Scenario == ManyHot {
 		return runHot(ctx, c, clients, keys)
 	}
-	clients.notifyOpen(c)
-	r := runUncontended(ctx, c, clients, keys)
-	if c.Scenario == Sessions {
-		r.Sessions = clients.report(ctx, false)
-	}
-	return r, nil
+	return runUncontended(ctx, c, clients, keys), nil
 }
 
 // runUncontended runs a workload in which each worker has its own lock.
 func runUncontended(ctx context.Context, c Config, clients *clientSet, keys *keyspace) *Report {
+	clients.notifyOpen(c)
 	rn := clients.newRunner(ctx, c, keys.violations, func(client, number int) *worker {
 		checker := keys.newChecker(keys.workerLock(client, number))
 		return &worker{client: client, checker: checker, acquire: sdkAcquire(clients.all[client].Lock(checker.name))}
@@ -98,6 +93,9 @@ func runUncontended(ctx context.Context, c Config, clients *clientSet, keys *key
 	r.Depth = c.Depth
 	keys.checkLeaks(r, clients.observer)
 	r.setViolations(keys.violations)
+	if c.Scenario == Sessions {
+		r.Sessions = clients.report(ctx, false)
+	}
 	return r
 }
 
