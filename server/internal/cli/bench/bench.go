@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 // benchScenario describes a subcommand of `bench`.
@@ -27,7 +26,7 @@ type benchScenario struct {
 	short    string
 	long     string
 	example  string
-	flags    []string // keys of benchFlags
+	flags    []string // names for addScenarioFlag
 }
 
 var benchScenarios = []benchScenario{
@@ -143,37 +142,35 @@ func newScenarioCommand(env *cmdutil.Env, s benchScenario) *cobra.Command {
 	flags.BoolVar(&c.NoFollowLeader, "no-follow-leader", false,
 		"send all requests to --endpoints, as behind a load balancer")
 	for _, name := range s.flags {
-		benchFlags[name](cmd, &c)
+		addScenarioFlag(cmd, &c, name)
 	}
 	return cmd
 }
 
-// benchFlags registers the scenario-specific flags.
-var benchFlags = map[string]func(*cobra.Command, *loadgen.Config){
-	"rate": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().Float64Var(&c.Rate, "rate", 0, "target operations per second for an open-loop run (default: closed loop)")
+// addScenarioFlag registers a flag that only some scenarios have.
+func addScenarioFlag(cmd *cobra.Command, c *loadgen.Config, name string) {
+	switch flags := cmd.Flags(); name {
+	case "rate":
+		flags.Float64Var(&c.Rate, name, 0, "target operations per second for an open-loop run (default: closed loop)")
 		cmd.PreRun = func(cmd *cobra.Command, _ []string) {
 			if c.Rate > 0 && !cmd.Flags().Changed("outstanding") {
 				c.Outstanding = max(c.Outstanding, loadgen.OpenLoopOutstanding)
 			}
 		}
-	},
-	"depth": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Depth, "depth", c.Depth, "number of segments in lock names (1 to 8)")
-	},
-	"locks": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Locks, "locks", c.Locks, "number of locks")
-	},
-	"watch": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().IntVar(&c.Watch, "watch", c.Watch, "number of locks checked for FIFO order")
-	},
-	"idle": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().BoolVar(&c.Idle, "idle", false, "only keep the sessions alive")
-	},
-	"at-end": func(cmd *cobra.Command, c *loadgen.Config) {
-		cmd.Flags().StringVar(&c.AtEnd, "at-end", c.AtEnd, "what to do with the locks on exit: release or abandon")
-		cmd.Flags().Lookup("duration").Usage = "how long to hold the locks (default: until interrupted)"
-	},
+	case "depth":
+		flags.IntVar(&c.Depth, name, c.Depth, "number of segments in lock names (1 to 8)")
+	case "locks":
+		flags.IntVar(&c.Locks, name, c.Locks, "number of locks")
+	case "watch":
+		flags.IntVar(&c.Watch, name, c.Watch, "number of locks checked for FIFO order")
+	case "idle":
+		flags.BoolVar(&c.Idle, name, false, "only keep the sessions alive")
+	case "at-end":
+		flags.StringVar(&c.AtEnd, name, c.AtEnd, "what to do with the locks on exit: release or abandon")
+		flags.Lookup("duration").Usage = "how long to hold the locks (default: until interrupted)"
+	default:
+		panic("unknown scenario flag " + name)
+	}
 }
 
 func runBench(ctx context.Context, env *cmdutil.Env, c loadgen.Config) error {
@@ -255,7 +252,7 @@ func formatMicros(us int64) string { return output.RoundDuration(time.Duration(u
 func homeEndpoints(ctx context.Context, env *cmdutil.Env) ([]string, error) {
 	request := &holdfastv1.GetLockRequest{Name: "holdfast/home", Namespace: env.Namespace, Stale: true}
 	_, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, request)
-	if err != nil && apierror.Detail(err).GetReason() != holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED {
+	if err != nil && !cmdutil.IsDenied(err) {
 		return nil, err
 	}
 	nodes, err := env.Nodes()

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -17,7 +16,7 @@ import (
 func printBench(env *cmdutil.Env, r *loadgen.Report) error {
 	w := env.Stdout
 	if env.Format == output.JSON {
-		return json.NewEncoder(w).Encode(r)
+		return env.PrintJSON(r)
 	}
 	if r.Interrupted {
 		fmt.Fprintf(w, "interrupted after %.1f s\n", r.Seconds)
@@ -29,9 +28,7 @@ func printBench(env *cmdutil.Env, r *loadgen.Report) error {
 	for _, reason := range r.SaturationReasons {
 		fmt.Fprintf(w, "saturated: %s\n", reason)
 	}
-	for _, reason := range formatBenchErrors(r) {
-		fmt.Fprintf(w, "failed: %s\n", reason)
-	}
+	printBenchErrors(w, r)
 	if r.Checks.Grants > 0 {
 		fmt.Fprintf(w, "checked: %s\n", formatBenchChecks(r.Checks))
 	}
@@ -86,19 +83,17 @@ func printBenchScenario(w io.Writer, r *loadgen.Report) {
 	}
 }
 
-// formatBenchErrors summarizes failed operations, one line per error reason.
-func formatBenchErrors(r *loadgen.Report) []string {
-	var lines []string
+// printBenchErrors summarizes failed operations, one line per error reason.
+func printBenchErrors(w io.Writer, r *loadgen.Report) {
 	for _, reason := range slices.Sorted(maps.Keys(r.Errors)) {
-		lines = append(lines, fmt.Sprintf("%d operations with %s", r.Errors[reason], reason))
+		fmt.Fprintf(w, "failed: %d operations with %s\n", r.Errors[reason], reason)
 	}
-	if len(lines) > 0 {
-		lines = append(lines, "first error: "+output.Printable(r.FirstError))
+	if len(r.Errors) > 0 {
+		fmt.Fprintf(w, "failed: first error: %s\n", output.Printable(r.FirstError))
 	}
 	if r.Unfinished > 0 {
-		lines = append(lines, fmt.Sprintf("%d operations did not finish", r.Unfinished))
+		fmt.Fprintf(w, "failed: %d operations did not finish\n", r.Unfinished)
 	}
-	return lines
 }
 
 func formatBenchChecks(c loadgen.Checks) string {

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -52,10 +53,7 @@ func (d *drain) run(ctx context.Context, wait bool) error {
 	if d.request.GetRevokeAfter() == nil {
 		var left remaining
 		addUnlistedHolders(&left, listed)
-		if left.total > 0 {
-			return left.err("not every holder was asked")
-		}
-		return d.denied
+		return cmp.Or(left.err("not every holder was asked"), d.denied)
 	}
 	var deadline int64
 	for pass := 1; ; pass++ {

@@ -160,11 +160,7 @@ func checkLockRevoked(ctx context.Context, env *cmdutil.Env, before *holdfastv1.
 		if err != nil {
 			return err
 		}
-		for _, h := range after.GetLock().GetHolders() {
-			if outlasts(h, 0) {
-				left.addHolder(h, "the lock changed hands after it was shown; if the new holder is stuck too, repeat the command")
-			}
-		}
+		addHolders(&left, after.GetLock(), 0, "the lock changed hands after it was shown; if the new holder is stuck too, repeat the command")
 	}
 	return left.err(output.Printable(l.GetName()) + " may still be held")
 }
@@ -173,11 +169,7 @@ func checkLockRevoked(ctx context.Context, env *cmdutil.Env, before *holdfastv1.
 func addRelatives(ctx context.Context, env *cmdutil.Env, left *remaining, l *holdfastv1.Lock) error {
 	above, err := subtreeLocksAbove(ctx, env, l.GetName(), left, new(remaining))
 	for _, ancestor := range above {
-		for _, h := range ancestor.GetHolders() {
-			if outlasts(h, 0) {
-				left.addHolder(h, "to revoke a lock that covers it, name that lock")
-			}
-		}
+		addHolders(left, ancestor, 0, "to revoke a lock that covers it, name that lock")
 	}
 	for _, step := range l.GetCoveredBy() {
 		if b := step.GetBlocker(); b.GetName() == redact.Name && b.GetKind() == holdfastv1.BlockerKind_BLOCKER_KIND_HOLDER {

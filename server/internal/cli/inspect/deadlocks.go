@@ -80,10 +80,7 @@ func formatSuspected(d *holdfastv1.SuspectedDeadlock) string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Suspected deadlock for %s: %s\n", output.Duration(d.GetAge()), cycle)
 	for _, s := range d.GetSessions() {
-		who := cmp.Or(output.OwnerName(s.GetSessionId(), ""), "another session")
-		if details := output.JoinDetails(s.GetPrincipal(), s.GetSessionMetadata()); details != "" {
-			who += " [" + output.Printable(details) + "]"
-		}
+		who := cmp.Or(output.OwnerName(s.GetSessionId(), ""), "another session") + output.Details(s.GetPrincipal(), s.GetSessionMetadata())
 		held, wanted := output.Claims([]*holdfastv1.Claim{s.GetHeld()}), output.Claims([]*holdfastv1.Claim{s.GetWanted()})
 		if s.GetHeldFor() != nil {
 			held += fmt.Sprintf(" for %s, grant %s", output.Duration(s.GetHeldFor()), output.GrantRef(s.GetGrantId(), s.GetSessionId()))
@@ -157,11 +154,8 @@ func addInversions(list *cmdutil.Listing, res *holdfastv1.ListInversionsResponse
 }
 
 func formatDependency(d *holdfastv1.LockDependency) string {
-	line := fmt.Sprintf("  held %s, requested %s (count %d, last %s ago)",
+	return fmt.Sprintf("  held %s, requested %s (count %d, last %s ago)%s\n",
 		output.Claims([]*holdfastv1.Claim{d.GetHeld()}), output.Claims([]*holdfastv1.Claim{d.GetRequested()}),
-		d.GetCount(), output.RoundDuration(max(0, time.Since(d.GetLastTime().AsTime()))))
-	if who := output.JoinDetails(d.GetPrincipal(), d.GetSessionMetadata()); who != "" {
-		line += " [" + output.Printable(who) + "]"
-	}
-	return line + "\n"
+		d.GetCount(), output.RoundDuration(max(0, time.Since(d.GetLastTime().AsTime()))),
+		output.Details(d.GetPrincipal(), d.GetSessionMetadata()))
 }

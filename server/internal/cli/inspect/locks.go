@@ -74,14 +74,13 @@ func noteCover(ctx context.Context, list *cmdutil.Listing, namespace, prefix str
 func lockRow(l *holdfastv1.Lock) []string {
 	row := []string{l.GetName(), formatPermits(l), fmt.Sprint(l.GetHoldersTotal()), fmt.Sprint(l.GetWaitersTotal()), "", "", ""}
 	if len(l.GetHolders()) == 0 {
-		if l.GetFreeze() != nil {
-			row[6] = "(frozen)"
-		}
-		if len(l.GetTombstones()) > 0 {
+		switch tombstones := l.GetTombstones(); {
+		case len(tombstones) > 0 && tombstones[0].GetMinHold():
+			row[6] = "(minimum hold)"
+		case len(tombstones) > 0:
 			row[6] = "(lock delay)"
-			if l.GetTombstones()[0].GetMinHold() {
-				row[6] = "(minimum hold)"
-			}
+		case l.GetFreeze() != nil:
+			row[6] = "(frozen)"
 		}
 		return row
 	}

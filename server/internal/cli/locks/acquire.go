@@ -112,8 +112,7 @@ To run a command under a lock that is renewed automatically, use 'holdfast lock'
 			if !cmd.Flags().Changed("metadata") {
 				f.metadata = cmdutil.ProcessMetadata("acquire")
 			}
-			request := f.request(env, names, mode)
-			return runAcquire(ctx, env, request)
+			return runAcquire(ctx, env, names, f.request(env, names, mode))
 		}),
 	}
 	f.register(env, cmd, "maximum time to wait for the lock, up to 24h (default: try once)")
@@ -136,7 +135,7 @@ func (f *acquireFlags) request(env *cmdutil.Env, names []string, mode holdfastv1
 }
 
 // runAcquire sends the request and prints the result.
-func runAcquire(ctx context.Context, env *cmdutil.Env, request *holdfastv1.AcquireRequest) error {
+func runAcquire(ctx context.Context, env *cmdutil.Env, names []string, request *holdfastv1.AcquireRequest) error {
 	if err := env.CheckOneCluster(ctx, cmdutil.ClusterCheckGrace); err != nil {
 		return err
 	}
@@ -150,7 +149,7 @@ func runAcquire(ctx context.Context, env *cmdutil.Env, request *holdfastv1.Acqui
 		return err
 	}
 	if res.GetOutcome() != holdfastv1.Outcome_OUTCOME_GRANTED {
-		return reportNotAcquired(env, claimNames(request.GetClaims()), res)
+		return reportNotAcquired(env, strings.Join(names, " "), res)
 	}
 	g := res.GetGrant()
 	ref := output.GrantRef(g.GetId(), res.GetSessionId())
@@ -254,12 +253,4 @@ func reportNotAcquired(env *cmdutil.Env, names string, res *holdfastv1.AcquireRe
 	default:
 	}
 	return &exit.Error{Code: exitCodeOf(res.GetOutcome()), Message: message, Hint: hint, BlockedOn: blockedName}
-}
-
-func claimNames(claims []*holdfastv1.Claim) string {
-	names := make([]string, len(claims))
-	for i, c := range claims {
-		names[i] = c.GetName()
-	}
-	return strings.Join(names, " ")
 }

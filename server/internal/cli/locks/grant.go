@@ -1,8 +1,7 @@
 package locks
 
 import (
-	"crypto/rand"
-	"encoding/binary"
+	"math/rand/v2"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -78,8 +77,4 @@ namespace. To take a lock away from another client, use 'revoke'.`,
 
 // newRequestID returns an ID that lets the server deduplicate retries in an implicit session. It is
 // random because separate CLI invocations cannot share a counter.
-func newRequestID() uint64 {
-	var b [8]byte
-	_, _ = rand.Read(b[:]) // never fails
-	return binary.BigEndian.Uint64(b[:])>>2 | 1<<32
-}
+func newRequestID() uint64 { return rand.Uint64()>>2 | 1<<32 }

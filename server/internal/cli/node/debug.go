@@ -18,7 +18,6 @@ import (
 )
 
 func newDebugCommand(env *cmdutil.Env) *cobra.Command {
-	cmd := cmdutil.Group(&cobra.Command{Use: "debug", Short: "Inspect a node's data directory"})
 	var from uint64
 	key := encryption.KeySource{OpenKMS: awskms.Open}
 	dump := &cobra.Command{
@@ -49,8 +48,7 @@ not shown. Corrupt entries are marked, and the command then exits with 1.`,
 	cmdutil.AddNodeConfigFlag(dump, "its directory and key")
 	dump.Flags().String("encryption-key", "",
 		"key file or awskms:// URI of an encrypted node (env: HOLDFAST_ENCRYPTION_KEY)")
-	cmd.AddCommand(dump)
-	return cmd
+	return cmdutil.Group(&cobra.Command{Use: "debug", Short: "Inspect a node's data directory"}, dump)
 }
 
 func dumpLog(ctx context.Context, env *cmdutil.Env, dir string, key encryption.KeySource, from uint64) error {

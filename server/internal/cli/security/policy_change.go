@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/config/policyfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
+	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
@@ -106,7 +107,9 @@ func (c *change) prepare(ctx context.Context, env *cmdutil.Env) (losses []string
 	if losses, err = findLosses(ctx, c.current.Env, c.current.Value.GetPolicy(), c.desired); err != nil {
 		return nil, err
 	}
-	if err := refuseAddedSlips(env, c.current.Value, &holdfastv1.SetPolicyRequest{Policy: c.desired, Rollback: c.rollback}); err != nil {
+	// Refuse what the server would, so that a dry run does too.
+	before, after := policyproto.FromProto(c.current.Value.GetPolicy()), policyproto.FromProto(c.desired)
+	if err := refuseSlips(env, slips.Added(after, before, policyproto.FromProto(c.current.Value.GetPrevious()), c.rollback)); err != nil {
 		return nil, err
 	}
 	for i := range losses {

@@ -13,7 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/config/policyfile"
-	"github.com/holdfast-dev/holdfast/server/internal/policy/policyproto"
 	"github.com/holdfast-dev/holdfast/server/internal/policy/slips"
 )
 
@@ -62,10 +61,4 @@ func refuseSlips(env *cmdutil.Env, found []slips.Slip) error {
 		}
 	}
 	return exit.Usagef("", "%v", found[last])
-}
-
-// refuseAddedSlips refuses what the server would, so that a dry run does too.
-func refuseAddedSlips(env *cmdutil.Env, current *holdfastv1.GetPolicyResponse, request *holdfastv1.SetPolicyRequest) error {
-	return refuseSlips(env, slips.Added(policyproto.FromProto(request.GetPolicy()),
-		policyproto.FromProto(current.GetPolicy()), policyproto.FromProto(current.GetPrevious()), request.GetRollback()))
 }

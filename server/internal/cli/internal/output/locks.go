@@ -24,8 +24,11 @@ type Party interface {
 }
 
 // Who returns " [principal; session metadata; metadata]" without the parts that are empty.
-func Who(p Party) string {
-	who := JoinDetails(p.GetPrincipal(), p.GetSessionMetadata(), p.GetMetadata())
+func Who(p Party) string { return Details(p.GetPrincipal(), p.GetSessionMetadata(), p.GetMetadata()) }
+
+// Details returns the descriptions of a client as " [a; b]", or "" if all are empty.
+func Details(parts ...string) string {
+	who := JoinDetails(parts...)
 	if who == "" {
 		return ""
 	}
@@ -38,12 +41,7 @@ func JoinDetails(parts ...string) string {
 }
 
 // Prefix formats a name prefix. The empty one means all locks.
-func Prefix(prefix string) string {
-	if prefix == "" {
-		return "all locks"
-	}
-	return Printable(prefix)
-}
+func Prefix(prefix string) string { return Printable(cmp.Or(prefix, "all locks")) }
 
 // GrantRef formats a reference that cmdutil.ParseGrant accepts.
 func GrantRef(grant int64, session uint64) string {
@@ -128,9 +126,7 @@ func Cycle(c *holdfastv1.Cycle) string {
 		if s.GetName() == redact.Name {
 			owner = "another owner"
 		}
-		if client := JoinDetails(s.GetPrincipal(), s.GetSessionMetadata()); client != "" {
-			owner += " [" + Printable(client) + "]"
-		}
+		owner += Details(s.GetPrincipal(), s.GetSessionMetadata())
 		parts = append(parts, fmt.Sprintf("%s waits for %s (%s)", owner, Printable(s.GetName()), ModeName(s.GetMode())))
 	}
 	return strings.Join(parts, "; ")
@@ -156,13 +152,10 @@ type ClaimAmount interface {
 
 // Amount returns a number of permits, such as "2 permits", or else the name of the mode.
 func Amount(c ClaimAmount) string {
-	switch c.GetTake() {
-	case 0:
+	if c.GetTake() == 0 {
 		return ModeName(c.GetMode())
-	case 1:
-		return "1 permit"
 	}
-	return fmt.Sprintf("%d permits", c.GetTake())
+	return Pluralize(int(c.GetTake()), "permit")
 }
 
 // Revocation returns ", revoked in 5s" if the grant's release request has a deadline.

@@ -4,6 +4,7 @@ package output
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -108,10 +109,7 @@ func NewTable(w io.Writer, header ...string) *Table {
 // Row adds a row.
 func (t *Table) Row(cells ...string) {
 	for i, c := range cells {
-		cells[i] = Printable(c)
-		if c == "" {
-			cells[i] = "-"
-		}
+		cells[i] = Printable(cmp.Or(c, "-"))
 	}
 	if t.rows > 1 && (t.rows-1)%tableBlockRows == 0 {
 		_ = t.w.Flush() // ErrWriter records the error
