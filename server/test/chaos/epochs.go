@@ -83,7 +83,7 @@ func (r *round) readEpoch() error {
 	}
 	e.firstIndex = slices.Min(slices.Collect(maps.Keys(r.archive)))
 	// The key is in no log entry, and the table has no accessor for it because it is a secret.
-	e.sessionKey = reflect.ValueOf(state.Table).Elem().FieldByName("globals").FieldByName("sessionKey").Uint()
+	e.sessionKey = reflect.ValueOf(state.Table).Elem().FieldByName("state").Elem().FieldByName("Globals").FieldByName("SessionKey").Uint()
 	_, err = fmt.Sscanf(state.Incarnation.RecoveryID, "%x", &e.recoveryID)
 	return err
 }
