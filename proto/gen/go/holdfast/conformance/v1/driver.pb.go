@@ -44,6 +44,8 @@ const (
 	LookKind_LOOK_KIND_LEADER LookKind = 5
 	// Reports the client's own session, opening one if necessary.
 	LookKind_LOOK_KIND_SESSION LookKind = 6
+	// Lists the waiting candidates of an election. Requires the `election` feature.
+	LookKind_LOOK_KIND_CANDIDATES LookKind = 7
 )
 
 // Enum value maps for LookKind.
@@ -56,6 +58,7 @@ var (
 		4: "LOOK_KIND_EXPLAIN",
 		5: "LOOK_KIND_LEADER",
 		6: "LOOK_KIND_SESSION",
+		7: "LOOK_KIND_CANDIDATES",
 	}
 	LookKind_value = map[string]int32{
 		"LOOK_KIND_UNSPECIFIED": 0,
@@ -65,6 +68,7 @@ var (
 		"LOOK_KIND_EXPLAIN":     4,
 		"LOOK_KIND_LEADER":      5,
 		"LOOK_KIND_SESSION":     6,
+		"LOOK_KIND_CANDIDATES":  7,
 	}
 )
 
@@ -148,6 +152,63 @@ func (WatchKind) EnumDescriptor() ([]byte, []int) {
 	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{1}
 }
 
+// WorkKind selects the helper that a Work command calls.
+type WorkKind int32
+
+const (
+	// Default value. Never sent.
+	WorkKind_WORK_KIND_UNSPECIFIED WorkKind = 0
+	// Runs a member of a partition group. Requires the `group` feature.
+	WorkKind_WORK_KIND_GROUP WorkKind = 1
+	// Leads an election, and campaigns again after a loss. Requires the `election` feature.
+	WorkKind_WORK_KIND_LEAD WorkKind = 2
+	// Works under a grant that another client acquired. Requires the `under` feature.
+	WorkKind_WORK_KIND_UNDER WorkKind = 3
+)
+
+// Enum value maps for WorkKind.
+var (
+	WorkKind_name = map[int32]string{
+		0: "WORK_KIND_UNSPECIFIED",
+		1: "WORK_KIND_GROUP",
+		2: "WORK_KIND_LEAD",
+		3: "WORK_KIND_UNDER",
+	}
+	WorkKind_value = map[string]int32{
+		"WORK_KIND_UNSPECIFIED": 0,
+		"WORK_KIND_GROUP":       1,
+		"WORK_KIND_LEAD":        2,
+		"WORK_KIND_UNDER":       3,
+	}
+)
+
+func (x WorkKind) Enum() *WorkKind {
+	p := new(WorkKind)
+	*p = x
+	return p
+}
+
+func (x WorkKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (WorkKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_holdfast_conformance_v1_driver_proto_enumTypes[2].Descriptor()
+}
+
+func (WorkKind) Type() protoreflect.EnumType {
+	return &file_holdfast_conformance_v1_driver_proto_enumTypes[2]
+}
+
+func (x WorkKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use WorkKind.Descriptor instead.
+func (WorkKind) EnumDescriptor() ([]byte, []int) {
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{2}
+}
+
 // EventKind is the type of an `Event`.
 type EventKind int32
 
@@ -160,7 +221,7 @@ const (
 	EventKind_EVENT_KIND_AT_RISK EventKind = 2
 	// The handle's context, signal or future ended because the lock was lost.
 	EventKind_EVENT_KIND_ENDED EventKind = 3
-	// A Watch command received an item, which is in `row`.
+	// A Watch command received an item, or a function of a Work command started or stopped.
 	EventKind_EVENT_KIND_ROW EventKind = 4
 	// A Run command holds its first lock and is waiting for Proceed.
 	EventKind_EVENT_KIND_STEP EventKind = 5
@@ -201,11 +262,11 @@ func (x EventKind) String() string {
 }
 
 func (EventKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_holdfast_conformance_v1_driver_proto_enumTypes[2].Descriptor()
+	return file_holdfast_conformance_v1_driver_proto_enumTypes[3].Descriptor()
 }
 
 func (EventKind) Type() protoreflect.EnumType {
-	return &file_holdfast_conformance_v1_driver_proto_enumTypes[2]
+	return &file_holdfast_conformance_v1_driver_proto_enumTypes[3]
 }
 
 func (x EventKind) Number() protoreflect.EnumNumber {
@@ -214,7 +275,7 @@ func (x EventKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EventKind.Descriptor instead.
 func (EventKind) EnumDescriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{2}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{3}
 }
 
 // Command instructs the driver to make one SDK call. The runner may send further commands before
@@ -246,6 +307,8 @@ type Command struct {
 	//	*Command_Fence
 	//	*Command_Extra
 	//	*Command_Revoke
+	//	*Command_Work
+	//	*Command_Proclaim
 	Action        isCommand_Action `protobuf_oneof:"action"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -446,6 +509,24 @@ func (x *Command) GetRevoke() *Revoke {
 	return nil
 }
 
+func (x *Command) GetWork() *Work {
+	if x != nil {
+		if x, ok := x.Action.(*Command_Work); ok {
+			return x.Work
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetProclaim() *Proclaim {
+	if x != nil {
+		if x, ok := x.Action.(*Command_Proclaim); ok {
+			return x.Proclaim
+		}
+	}
+	return nil
+}
+
 type isCommand_Action interface {
 	isCommand_Action()
 }
@@ -511,7 +592,7 @@ type Command_Run struct {
 }
 
 type Command_Proceed struct {
-	// Resumes a paused Run command.
+	// Resumes a paused Run command, or finishes the functions of a Work command.
 	Proceed *Proceed `protobuf:"bytes,15,opt,name=proceed,proto3,oneof"`
 }
 
@@ -528,6 +609,16 @@ type Command_Extra struct {
 type Command_Revoke struct {
 	// Revokes a grant through the SDK's administrative API.
 	Revoke *Revoke `protobuf:"bytes,18,opt,name=revoke,proto3,oneof"`
+}
+
+type Command_Work struct {
+	// Calls a helper that runs functions while it holds locks.
+	Work *Work `protobuf:"bytes,19,opt,name=work,proto3,oneof"`
+}
+
+type Command_Proclaim struct {
+	// Changes the value that a leader publishes.
+	Proclaim *Proclaim `protobuf:"bytes,20,opt,name=proclaim,proto3,oneof"`
 }
 
 func (*Command_Hello) isCommand_Action() {}
@@ -561,6 +652,10 @@ func (*Command_Fence) isCommand_Action() {}
 func (*Command_Extra) isCommand_Action() {}
 
 func (*Command_Revoke) isCommand_Action() {}
+
+func (*Command_Work) isCommand_Action() {}
+
+func (*Command_Proclaim) isCommand_Action() {}
 
 // Hello requests `Result.driver`. It is always the first command.
 type Hello struct {
@@ -944,7 +1039,11 @@ type Claim struct {
 	// For a semaphore, the total number of permits, or 0 to use the number in the policy.
 	Permits uint32 `protobuf:"varint,3,opt,name=permits,proto3" json:"permits,omitempty"`
 	// If positive, the name is a semaphore, and this is the number of permits to take.
-	Take          uint32 `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
+	Take uint32 `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
+	// If true, asks for numbered permits. Set only in requests. Requires the `pool` feature.
+	Numbered bool `protobuf:"varint,5,opt,name=numbered,proto3" json:"numbered,omitempty"`
+	// Slots that a numbered claim prefers. Set only in requests.
+	PreferSlots   []uint32 `protobuf:"varint,6,rep,packed,name=prefer_slots,json=preferSlots,proto3" json:"prefer_slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1007,6 +1106,20 @@ func (x *Claim) GetTake() uint32 {
 	return 0
 }
 
+func (x *Claim) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
+}
+
+func (x *Claim) GetPreferSlots() []uint32 {
+	if x != nil {
+		return x.PreferSlots
+	}
+	return nil
+}
+
 // Acquire acquires one or more locks atomically.
 type Acquire struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1058,7 +1171,10 @@ type Acquire struct {
 	// handle, and that does not pass the handle to the SDK (HF-11.5).
 	Inside string `protobuf:"bytes,21,opt,name=inside,proto3" json:"inside,omitempty"`
 	// If true, uses the SDK's reentrant lock.
-	Reentrant     bool `protobuf:"varint,22,opt,name=reentrant,proto3" json:"reentrant,omitempty"`
+	Reentrant bool `protobuf:"varint,22,opt,name=reentrant,proto3" json:"reentrant,omitempty"`
+	// If not empty, acquires one of these items from the pool that the only claim names. The driver
+	// creates one pool for each client and name, on first use. Requires the `pool` feature.
+	Items         []string `protobuf:"bytes,23,rep,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1245,6 +1361,13 @@ func (x *Acquire) GetReentrant() bool {
 		return x.Reentrant
 	}
 	return false
+}
+
+func (x *Acquire) GetItems() []string {
+	if x != nil {
+		return x.Items
+	}
+	return nil
 }
 
 // Release releases a handle.
@@ -1506,7 +1629,7 @@ func (x *Check) GetHandle() string {
 	return ""
 }
 
-// Cancel cancels a blocked command with the language's own mechanism, or ends a Watch.
+// Cancel cancels a blocked command with the language's own mechanism, or ends a Watch or Work.
 type Cancel struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID of the command to cancel.
@@ -1765,11 +1888,14 @@ func (x *Run) GetClaims() []*Claim {
 	return nil
 }
 
-// Proceed resumes a Run command that has emitted STEP.
+// Proceed resumes a Run command that has emitted STEP, or makes the functions of a Work command finish.
 type Proceed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ID of the Run command.
-	Command       uint64 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
+	// ID of the Run or Work command.
+	Command uint64 `protobuf:"varint,1,opt,name=command,proto3" json:"command,omitempty"`
+	// If true, the functions of the Work command fail with an error of the driver's own, which it
+	// reports with the reason FAILED. Otherwise they return normally.
+	Fail          bool `protobuf:"varint,2,opt,name=fail,proto3" json:"fail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1811,6 +1937,180 @@ func (x *Proceed) GetCommand() uint64 {
 	return 0
 }
 
+func (x *Proceed) GetFail() bool {
+	if x != nil {
+		return x.Fail
+	}
+	return false
+}
+
+// Work calls a helper with a function that reports its start and its end as ROW events; see
+// PROTOCOL.md. The driver sends the command's result when the helper returns.
+type Work struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the client to use.
+	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	// Helper to call.
+	Kind WorkKind `protobuf:"varint,2,opt,name=kind,proto3,enum=holdfast.conformance.v1.WorkKind" json:"kind,omitempty"`
+	// Name of the group or election, or a grant reference as text, depending on `kind`.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Text of the member, or value of the candidate.
+	Value string `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`
+	// Number of partitions of the group.
+	Partitions uint32 `protobuf:"varint,5,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	// Milliseconds for which the function keeps running after its cancellation signal.
+	LingerMs uint32 `protobuf:"varint,6,opt,name=linger_ms,json=lingerMs,proto3" json:"linger_ms,omitempty"`
+	// If not empty, the name of an exclusive reentrant lock that the function try-acquires and
+	// releases before it reports its start.
+	Reenter       string `protobuf:"bytes,7,opt,name=reenter,proto3" json:"reenter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Work) Reset() {
+	*x = Work{}
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Work) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Work) ProtoMessage() {}
+
+func (x *Work) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Work.ProtoReflect.Descriptor instead.
+func (*Work) Descriptor() ([]byte, []int) {
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Work) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *Work) GetKind() WorkKind {
+	if x != nil {
+		return x.Kind
+	}
+	return WorkKind_WORK_KIND_UNSPECIFIED
+}
+
+func (x *Work) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Work) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *Work) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *Work) GetLingerMs() uint32 {
+	if x != nil {
+		return x.LingerMs
+	}
+	return 0
+}
+
+func (x *Work) GetReenter() string {
+	if x != nil {
+		return x.Reenter
+	}
+	return ""
+}
+
+// Proclaim changes a leader's value. It uses the election object of `handle` or of `command`.
+// Requires the `election` feature.
+type Proclaim struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of a handle that a campaign produced, and that may have ended. Empty if `command` is set.
+	Handle string `protobuf:"bytes,1,opt,name=handle,proto3" json:"handle,omitempty"`
+	// ID of a Work command of the kind LEAD, which need not be leading.
+	Command uint64 `protobuf:"varint,2,opt,name=command,proto3" json:"command,omitempty"`
+	// New value.
+	Value         string `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Proclaim) Reset() {
+	*x = Proclaim{}
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Proclaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Proclaim) ProtoMessage() {}
+
+func (x *Proclaim) ProtoReflect() protoreflect.Message {
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Proclaim.ProtoReflect.Descriptor instead.
+func (*Proclaim) Descriptor() ([]byte, []int) {
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Proclaim) GetHandle() string {
+	if x != nil {
+		return x.Handle
+	}
+	return ""
+}
+
+func (x *Proclaim) GetCommand() uint64 {
+	if x != nil {
+		return x.Command
+	}
+	return 0
+}
+
+func (x *Proclaim) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 // Fence checks a token with the SDK's in-memory fencing helper (HF-6.4). A rejected token is
 // reported with the reason STALE.
 type Fence struct {
@@ -1827,7 +2127,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +2139,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[16]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +2152,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{16}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Fence) GetResource() string {
@@ -1891,7 +2191,7 @@ type Extra struct {
 
 func (x *Extra) Reset() {
 	*x = Extra{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +2203,7 @@ func (x *Extra) String() string {
 func (*Extra) ProtoMessage() {}
 
 func (x *Extra) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[17]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +2216,7 @@ func (x *Extra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extra.ProtoReflect.Descriptor instead.
 func (*Extra) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{17}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Extra) GetName() string {
@@ -1956,7 +2256,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2268,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[18]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2281,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{18}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Report) GetReport() isReport_Report {
@@ -2054,7 +2354,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2366,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[19]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2379,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{19}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Result) GetCommand() uint64 {
@@ -2163,7 +2463,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2475,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[20]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2488,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{20}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Failure) GetField() string {
@@ -2274,14 +2574,18 @@ type Handle struct {
 	// The operator's reason for the current release request.
 	ReleaseReason string `protobuf:"bytes,11,opt,name=release_reason,json=releaseReason,proto3" json:"release_reason,omitempty"`
 	// Milliseconds until the deadline of the current release request, or 0 if it has none.
-	RevokeInMs    uint32 `protobuf:"varint,12,opt,name=revoke_in_ms,json=revokeInMs,proto3" json:"revoke_in_ms,omitempty"`
+	RevokeInMs uint32 `protobuf:"varint,12,opt,name=revoke_in_ms,json=revokeInMs,proto3" json:"revoke_in_ms,omitempty"`
+	// Slots of the handle's numbered permits, in ascending order.
+	Slots []uint32 `protobuf:"varint,13,rep,packed,name=slots,proto3" json:"slots,omitempty"`
+	// Item that a pool gave with the handle.
+	Item          string `protobuf:"bytes,14,opt,name=item,proto3" json:"item,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Handle) Reset() {
 	*x = Handle{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2597,7 @@ func (x *Handle) String() string {
 func (*Handle) ProtoMessage() {}
 
 func (x *Handle) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[21]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2610,7 @@ func (x *Handle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Handle.ProtoReflect.Descriptor instead.
 func (*Handle) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{21}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Handle) GetHeld() bool {
@@ -2393,6 +2697,20 @@ func (x *Handle) GetRevokeInMs() uint32 {
 	return 0
 }
 
+func (x *Handle) GetSlots() []uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
+}
+
+func (x *Handle) GetItem() string {
+	if x != nil {
+		return x.Item
+	}
+	return ""
+}
+
 // Row is one record returned by a read or a stream.
 type Row struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2404,7 +2722,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2734,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[22]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2747,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{22}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Row) GetCells() map[string]string {
@@ -2450,7 +2768,7 @@ type Event struct {
 	Lost string `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"`
 	// For ROW and STEP, the ID of the command that produced the event.
 	Command uint64 `protobuf:"varint,4,opt,name=command,proto3" json:"command,omitempty"`
-	// For ROW, the item that the watch received.
+	// For ROW, the item that the watch received, or the function's report.
 	Row           *Row `protobuf:"bytes,5,opt,name=row,proto3" json:"row,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2458,7 +2776,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2470,7 +2788,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[23]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2483,7 +2801,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{23}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Event) GetKind() EventKind {
@@ -2539,7 +2857,7 @@ type Driver struct {
 
 func (x *Driver) Reset() {
 	*x = Driver{}
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[24]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2551,7 +2869,7 @@ func (x *Driver) String() string {
 func (*Driver) ProtoMessage() {}
 
 func (x *Driver) ProtoReflect() protoreflect.Message {
-	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[24]
+	mi := &file_holdfast_conformance_v1_driver_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2564,7 +2882,7 @@ func (x *Driver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Driver.ProtoReflect.Descriptor instead.
 func (*Driver) Descriptor() ([]byte, []int) {
-	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{24}
+	return file_holdfast_conformance_v1_driver_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Driver) GetSdk() string {
@@ -2599,7 +2917,7 @@ var File_holdfast_conformance_v1_driver_proto protoreflect.FileDescriptor
 
 const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\n" +
-	"$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1\"\xc9\a\n" +
+	"$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1\"\xbf\b\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04line\x18\x02 \x01(\tR\x04line\x126\n" +
@@ -2619,7 +2937,9 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\aproceed\x18\x0f \x01(\v2 .holdfast.conformance.v1.ProceedH\x00R\aproceed\x126\n" +
 	"\x05fence\x18\x10 \x01(\v2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n" +
 	"\x05extra\x18\x11 \x01(\v2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extra\x129\n" +
-	"\x06revoke\x18\x12 \x01(\v2\x1f.holdfast.conformance.v1.RevokeH\x00R\x06revokeB\b\n" +
+	"\x06revoke\x18\x12 \x01(\v2\x1f.holdfast.conformance.v1.RevokeH\x00R\x06revoke\x123\n" +
+	"\x04work\x18\x13 \x01(\v2\x1d.holdfast.conformance.v1.WorkH\x00R\x04work\x12?\n" +
+	"\bproclaim\x18\x14 \x01(\v2!.holdfast.conformance.v1.ProclaimH\x00R\bproclaimB\b\n" +
 	"\x06action\"\a\n" +
 	"\x05Hello\"\x9b\x05\n" +
 	"\x04Open\x12\x16\n" +
@@ -2657,12 +2977,14 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x02 \x01(\x04R\tsessionId\x12\x19\n" +
-	"\bgrant_id\x18\x03 \x01(\x03R\agrantId\"]\n" +
+	"\bgrant_id\x18\x03 \x01(\x03R\agrantId\"\x9c\x01\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x18\n" +
 	"\apermits\x18\x03 \x01(\rR\apermits\x12\x12\n" +
-	"\x04take\x18\x04 \x01(\rR\x04take\"\xbf\x06\n" +
+	"\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n" +
+	"\bnumbered\x18\x05 \x01(\bR\bnumbered\x12!\n" +
+	"\fprefer_slots\x18\x06 \x03(\rR\vpreferSlots\"\xd5\x06\n" +
 	"\aAcquire\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06handle\x18\x02 \x01(\tR\x06handle\x126\n" +
@@ -2689,7 +3011,8 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x03job\x18\x13 \x01(\tR\x03job\x12:\n" +
 	"\bdeclared\x18\x14 \x03(\v2\x1e.holdfast.conformance.v1.ClaimR\bdeclared\x12\x16\n" +
 	"\x06inside\x18\x15 \x01(\tR\x06inside\x12\x1c\n" +
-	"\treentrant\x18\x16 \x01(\bR\treentrantB\n" +
+	"\treentrant\x18\x16 \x01(\bR\treentrant\x12\x14\n" +
+	"\x05items\x18\x17 \x03(\tR\x05itemsB\n" +
 	"\n" +
 	"\b_wait_msB\x0e\n" +
 	"\f_deadline_msB\v\n" +
@@ -2738,9 +3061,24 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\"U\n" +
 	"\x03Run\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x126\n" +
-	"\x06claims\x18\x02 \x03(\v2\x1e.holdfast.conformance.v1.ClaimR\x06claims\"#\n" +
+	"\x06claims\x18\x02 \x03(\v2\x1e.holdfast.conformance.v1.ClaimR\x06claims\"7\n" +
 	"\aProceed\x12\x18\n" +
-	"\acommand\x18\x01 \x01(\x04R\acommand\"M\n" +
+	"\acommand\x18\x01 \x01(\x04R\acommand\x12\x12\n" +
+	"\x04fail\x18\x02 \x01(\bR\x04fail\"\xd6\x01\n" +
+	"\x04Work\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x125\n" +
+	"\x04kind\x18\x02 \x01(\x0e2!.holdfast.conformance.v1.WorkKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\tR\x05value\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x05 \x01(\rR\n" +
+	"partitions\x12\x1b\n" +
+	"\tlinger_ms\x18\x06 \x01(\rR\blingerMs\x12\x18\n" +
+	"\areenter\x18\a \x01(\tR\areenter\"R\n" +
+	"\bProclaim\x12\x16\n" +
+	"\x06handle\x18\x01 \x01(\tR\x06handle\x12\x18\n" +
+	"\acommand\x18\x02 \x01(\x04R\acommand\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\tR\x05value\"M\n" +
 	"\x05Fence\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x12\n" +
@@ -2770,7 +3108,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\bblockers\x18\x05 \x03(\v2\x1c.holdfast.conformance.v1.RowR\bblockers\x122\n" +
 	"\x05cycle\x18\x06 \x03(\v2\x1c.holdfast.conformance.v1.RowR\x05cycle\x12 \n" +
 	"\vunavailable\x18\a \x01(\bR\vunavailable\x12$\n" +
-	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs\"\xf8\x02\n" +
+	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs\"\xa2\x03\n" +
 	"\x06Handle\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12\x12\n" +
 	"\x04lost\x18\x02 \x01(\tR\x04lost\x12\x14\n" +
@@ -2786,7 +3124,9 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	" \x01(\tR\freleaseCause\x12%\n" +
 	"\x0erelease_reason\x18\v \x01(\tR\rreleaseReason\x12 \n" +
 	"\frevoke_in_ms\x18\f \x01(\rR\n" +
-	"revokeInMs\"~\n" +
+	"revokeInMs\x12\x14\n" +
+	"\x05slots\x18\r \x03(\rR\x05slots\x12\x12\n" +
+	"\x04item\x18\x0e \x01(\tR\x04item\"~\n" +
 	"\x03Row\x12=\n" +
 	"\x05cells\x18\x01 \x03(\v2'.holdfast.conformance.v1.Row.CellsEntryR\x05cells\x1a8\n" +
 	"\n" +
@@ -2803,7 +3143,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
 	"\aflavors\x18\x03 \x03(\tR\aflavors\x12\x1a\n" +
-	"\bfeatures\x18\x04 \x03(\tR\bfeatures*\xaa\x01\n" +
+	"\bfeatures\x18\x04 \x03(\tR\bfeatures*\xc4\x01\n" +
 	"\bLookKind\x12\x19\n" +
 	"\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n" +
@@ -2811,11 +3151,17 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n" +
 	"\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n" +
 	"\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n" +
-	"\x11LOOK_KIND_SESSION\x10\x06*U\n" +
+	"\x11LOOK_KIND_SESSION\x10\x06\x12\x18\n" +
+	"\x14LOOK_KIND_CANDIDATES\x10\a*U\n" +
 	"\tWatchKind\x12\x1a\n" +
 	"\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n" +
-	"\x12WATCH_KIND_LEADERS\x10\x02*\xb5\x01\n" +
+	"\x12WATCH_KIND_LEADERS\x10\x02*c\n" +
+	"\bWorkKind\x12\x19\n" +
+	"\x15WORK_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fWORK_KIND_GROUP\x10\x01\x12\x12\n" +
+	"\x0eWORK_KIND_LEAD\x10\x02\x12\x13\n" +
+	"\x0fWORK_KIND_UNDER\x10\x03*\xb5\x01\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEVENT_KIND_LOST\x10\x01\x12\x16\n" +
@@ -2837,78 +3183,84 @@ func file_holdfast_conformance_v1_driver_proto_rawDescGZIP() []byte {
 	return file_holdfast_conformance_v1_driver_proto_rawDescData
 }
 
-var file_holdfast_conformance_v1_driver_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_holdfast_conformance_v1_driver_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_holdfast_conformance_v1_driver_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_holdfast_conformance_v1_driver_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_holdfast_conformance_v1_driver_proto_goTypes = []any{
-	(LookKind)(0),   // 0: holdfast.conformance.v1.LookKind
-	(WatchKind)(0),  // 1: holdfast.conformance.v1.WatchKind
-	(EventKind)(0),  // 2: holdfast.conformance.v1.EventKind
-	(*Command)(nil), // 3: holdfast.conformance.v1.Command
-	(*Hello)(nil),   // 4: holdfast.conformance.v1.Hello
-	(*Open)(nil),    // 5: holdfast.conformance.v1.Open
-	(*Close)(nil),   // 6: holdfast.conformance.v1.Close
-	(*Revoke)(nil),  // 7: holdfast.conformance.v1.Revoke
-	(*Claim)(nil),   // 8: holdfast.conformance.v1.Claim
-	(*Acquire)(nil), // 9: holdfast.conformance.v1.Acquire
-	(*Release)(nil), // 10: holdfast.conformance.v1.Release
-	(*Renew)(nil),   // 11: holdfast.conformance.v1.Renew
-	(*Convert)(nil), // 12: holdfast.conformance.v1.Convert
-	(*Check)(nil),   // 13: holdfast.conformance.v1.Check
-	(*Cancel)(nil),  // 14: holdfast.conformance.v1.Cancel
-	(*Look)(nil),    // 15: holdfast.conformance.v1.Look
-	(*Watch)(nil),   // 16: holdfast.conformance.v1.Watch
-	(*Run)(nil),     // 17: holdfast.conformance.v1.Run
-	(*Proceed)(nil), // 18: holdfast.conformance.v1.Proceed
-	(*Fence)(nil),   // 19: holdfast.conformance.v1.Fence
-	(*Extra)(nil),   // 20: holdfast.conformance.v1.Extra
-	(*Report)(nil),  // 21: holdfast.conformance.v1.Report
-	(*Result)(nil),  // 22: holdfast.conformance.v1.Result
-	(*Failure)(nil), // 23: holdfast.conformance.v1.Failure
-	(*Handle)(nil),  // 24: holdfast.conformance.v1.Handle
-	(*Row)(nil),     // 25: holdfast.conformance.v1.Row
-	(*Event)(nil),   // 26: holdfast.conformance.v1.Event
-	(*Driver)(nil),  // 27: holdfast.conformance.v1.Driver
-	nil,             // 28: holdfast.conformance.v1.Row.CellsEntry
+	(LookKind)(0),    // 0: holdfast.conformance.v1.LookKind
+	(WatchKind)(0),   // 1: holdfast.conformance.v1.WatchKind
+	(WorkKind)(0),    // 2: holdfast.conformance.v1.WorkKind
+	(EventKind)(0),   // 3: holdfast.conformance.v1.EventKind
+	(*Command)(nil),  // 4: holdfast.conformance.v1.Command
+	(*Hello)(nil),    // 5: holdfast.conformance.v1.Hello
+	(*Open)(nil),     // 6: holdfast.conformance.v1.Open
+	(*Close)(nil),    // 7: holdfast.conformance.v1.Close
+	(*Revoke)(nil),   // 8: holdfast.conformance.v1.Revoke
+	(*Claim)(nil),    // 9: holdfast.conformance.v1.Claim
+	(*Acquire)(nil),  // 10: holdfast.conformance.v1.Acquire
+	(*Release)(nil),  // 11: holdfast.conformance.v1.Release
+	(*Renew)(nil),    // 12: holdfast.conformance.v1.Renew
+	(*Convert)(nil),  // 13: holdfast.conformance.v1.Convert
+	(*Check)(nil),    // 14: holdfast.conformance.v1.Check
+	(*Cancel)(nil),   // 15: holdfast.conformance.v1.Cancel
+	(*Look)(nil),     // 16: holdfast.conformance.v1.Look
+	(*Watch)(nil),    // 17: holdfast.conformance.v1.Watch
+	(*Run)(nil),      // 18: holdfast.conformance.v1.Run
+	(*Proceed)(nil),  // 19: holdfast.conformance.v1.Proceed
+	(*Work)(nil),     // 20: holdfast.conformance.v1.Work
+	(*Proclaim)(nil), // 21: holdfast.conformance.v1.Proclaim
+	(*Fence)(nil),    // 22: holdfast.conformance.v1.Fence
+	(*Extra)(nil),    // 23: holdfast.conformance.v1.Extra
+	(*Report)(nil),   // 24: holdfast.conformance.v1.Report
+	(*Result)(nil),   // 25: holdfast.conformance.v1.Result
+	(*Failure)(nil),  // 26: holdfast.conformance.v1.Failure
+	(*Handle)(nil),   // 27: holdfast.conformance.v1.Handle
+	(*Row)(nil),      // 28: holdfast.conformance.v1.Row
+	(*Event)(nil),    // 29: holdfast.conformance.v1.Event
+	(*Driver)(nil),   // 30: holdfast.conformance.v1.Driver
+	nil,              // 31: holdfast.conformance.v1.Row.CellsEntry
 }
 var file_holdfast_conformance_v1_driver_proto_depIdxs = []int32{
-	4,  // 0: holdfast.conformance.v1.Command.hello:type_name -> holdfast.conformance.v1.Hello
-	5,  // 1: holdfast.conformance.v1.Command.open:type_name -> holdfast.conformance.v1.Open
-	6,  // 2: holdfast.conformance.v1.Command.close:type_name -> holdfast.conformance.v1.Close
-	9,  // 3: holdfast.conformance.v1.Command.acquire:type_name -> holdfast.conformance.v1.Acquire
-	10, // 4: holdfast.conformance.v1.Command.release:type_name -> holdfast.conformance.v1.Release
-	11, // 5: holdfast.conformance.v1.Command.renew:type_name -> holdfast.conformance.v1.Renew
-	12, // 6: holdfast.conformance.v1.Command.convert:type_name -> holdfast.conformance.v1.Convert
-	13, // 7: holdfast.conformance.v1.Command.check:type_name -> holdfast.conformance.v1.Check
-	14, // 8: holdfast.conformance.v1.Command.cancel:type_name -> holdfast.conformance.v1.Cancel
-	15, // 9: holdfast.conformance.v1.Command.look:type_name -> holdfast.conformance.v1.Look
-	16, // 10: holdfast.conformance.v1.Command.watch:type_name -> holdfast.conformance.v1.Watch
-	17, // 11: holdfast.conformance.v1.Command.run:type_name -> holdfast.conformance.v1.Run
-	18, // 12: holdfast.conformance.v1.Command.proceed:type_name -> holdfast.conformance.v1.Proceed
-	19, // 13: holdfast.conformance.v1.Command.fence:type_name -> holdfast.conformance.v1.Fence
-	20, // 14: holdfast.conformance.v1.Command.extra:type_name -> holdfast.conformance.v1.Extra
-	7,  // 15: holdfast.conformance.v1.Command.revoke:type_name -> holdfast.conformance.v1.Revoke
-	8,  // 16: holdfast.conformance.v1.Acquire.claims:type_name -> holdfast.conformance.v1.Claim
-	8,  // 17: holdfast.conformance.v1.Acquire.declared:type_name -> holdfast.conformance.v1.Claim
-	0,  // 18: holdfast.conformance.v1.Look.kind:type_name -> holdfast.conformance.v1.LookKind
-	1,  // 19: holdfast.conformance.v1.Watch.kind:type_name -> holdfast.conformance.v1.WatchKind
-	8,  // 20: holdfast.conformance.v1.Run.claims:type_name -> holdfast.conformance.v1.Claim
-	22, // 21: holdfast.conformance.v1.Report.result:type_name -> holdfast.conformance.v1.Result
-	26, // 22: holdfast.conformance.v1.Report.event:type_name -> holdfast.conformance.v1.Event
-	23, // 23: holdfast.conformance.v1.Result.failure:type_name -> holdfast.conformance.v1.Failure
-	24, // 24: holdfast.conformance.v1.Result.handle:type_name -> holdfast.conformance.v1.Handle
-	25, // 25: holdfast.conformance.v1.Result.rows:type_name -> holdfast.conformance.v1.Row
-	27, // 26: holdfast.conformance.v1.Result.driver:type_name -> holdfast.conformance.v1.Driver
-	25, // 27: holdfast.conformance.v1.Failure.blockers:type_name -> holdfast.conformance.v1.Row
-	25, // 28: holdfast.conformance.v1.Failure.cycle:type_name -> holdfast.conformance.v1.Row
-	8,  // 29: holdfast.conformance.v1.Handle.claims:type_name -> holdfast.conformance.v1.Claim
-	28, // 30: holdfast.conformance.v1.Row.cells:type_name -> holdfast.conformance.v1.Row.CellsEntry
-	2,  // 31: holdfast.conformance.v1.Event.kind:type_name -> holdfast.conformance.v1.EventKind
-	25, // 32: holdfast.conformance.v1.Event.row:type_name -> holdfast.conformance.v1.Row
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	5,  // 0: holdfast.conformance.v1.Command.hello:type_name -> holdfast.conformance.v1.Hello
+	6,  // 1: holdfast.conformance.v1.Command.open:type_name -> holdfast.conformance.v1.Open
+	7,  // 2: holdfast.conformance.v1.Command.close:type_name -> holdfast.conformance.v1.Close
+	10, // 3: holdfast.conformance.v1.Command.acquire:type_name -> holdfast.conformance.v1.Acquire
+	11, // 4: holdfast.conformance.v1.Command.release:type_name -> holdfast.conformance.v1.Release
+	12, // 5: holdfast.conformance.v1.Command.renew:type_name -> holdfast.conformance.v1.Renew
+	13, // 6: holdfast.conformance.v1.Command.convert:type_name -> holdfast.conformance.v1.Convert
+	14, // 7: holdfast.conformance.v1.Command.check:type_name -> holdfast.conformance.v1.Check
+	15, // 8: holdfast.conformance.v1.Command.cancel:type_name -> holdfast.conformance.v1.Cancel
+	16, // 9: holdfast.conformance.v1.Command.look:type_name -> holdfast.conformance.v1.Look
+	17, // 10: holdfast.conformance.v1.Command.watch:type_name -> holdfast.conformance.v1.Watch
+	18, // 11: holdfast.conformance.v1.Command.run:type_name -> holdfast.conformance.v1.Run
+	19, // 12: holdfast.conformance.v1.Command.proceed:type_name -> holdfast.conformance.v1.Proceed
+	22, // 13: holdfast.conformance.v1.Command.fence:type_name -> holdfast.conformance.v1.Fence
+	23, // 14: holdfast.conformance.v1.Command.extra:type_name -> holdfast.conformance.v1.Extra
+	8,  // 15: holdfast.conformance.v1.Command.revoke:type_name -> holdfast.conformance.v1.Revoke
+	20, // 16: holdfast.conformance.v1.Command.work:type_name -> holdfast.conformance.v1.Work
+	21, // 17: holdfast.conformance.v1.Command.proclaim:type_name -> holdfast.conformance.v1.Proclaim
+	9,  // 18: holdfast.conformance.v1.Acquire.claims:type_name -> holdfast.conformance.v1.Claim
+	9,  // 19: holdfast.conformance.v1.Acquire.declared:type_name -> holdfast.conformance.v1.Claim
+	0,  // 20: holdfast.conformance.v1.Look.kind:type_name -> holdfast.conformance.v1.LookKind
+	1,  // 21: holdfast.conformance.v1.Watch.kind:type_name -> holdfast.conformance.v1.WatchKind
+	9,  // 22: holdfast.conformance.v1.Run.claims:type_name -> holdfast.conformance.v1.Claim
+	2,  // 23: holdfast.conformance.v1.Work.kind:type_name -> holdfast.conformance.v1.WorkKind
+	25, // 24: holdfast.conformance.v1.Report.result:type_name -> holdfast.conformance.v1.Result
+	29, // 25: holdfast.conformance.v1.Report.event:type_name -> holdfast.conformance.v1.Event
+	26, // 26: holdfast.conformance.v1.Result.failure:type_name -> holdfast.conformance.v1.Failure
+	27, // 27: holdfast.conformance.v1.Result.handle:type_name -> holdfast.conformance.v1.Handle
+	28, // 28: holdfast.conformance.v1.Result.rows:type_name -> holdfast.conformance.v1.Row
+	30, // 29: holdfast.conformance.v1.Result.driver:type_name -> holdfast.conformance.v1.Driver
+	28, // 30: holdfast.conformance.v1.Failure.blockers:type_name -> holdfast.conformance.v1.Row
+	28, // 31: holdfast.conformance.v1.Failure.cycle:type_name -> holdfast.conformance.v1.Row
+	9,  // 32: holdfast.conformance.v1.Handle.claims:type_name -> holdfast.conformance.v1.Claim
+	31, // 33: holdfast.conformance.v1.Row.cells:type_name -> holdfast.conformance.v1.Row.CellsEntry
+	3,  // 34: holdfast.conformance.v1.Event.kind:type_name -> holdfast.conformance.v1.EventKind
+	28, // 35: holdfast.conformance.v1.Event.row:type_name -> holdfast.conformance.v1.Row
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_conformance_v1_driver_proto_init() }
@@ -2933,6 +3285,8 @@ func file_holdfast_conformance_v1_driver_proto_init() {
 		(*Command_Fence)(nil),
 		(*Command_Extra)(nil),
 		(*Command_Revoke)(nil),
+		(*Command_Work)(nil),
+		(*Command_Proclaim)(nil),
 	}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[2].OneofWrappers = []any{}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[3].OneofWrappers = []any{}
@@ -2941,7 +3295,7 @@ func file_holdfast_conformance_v1_driver_proto_init() {
 	file_holdfast_conformance_v1_driver_proto_msgTypes[8].OneofWrappers = []any{}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[9].OneofWrappers = []any{}
 	file_holdfast_conformance_v1_driver_proto_msgTypes[12].OneofWrappers = []any{}
-	file_holdfast_conformance_v1_driver_proto_msgTypes[18].OneofWrappers = []any{
+	file_holdfast_conformance_v1_driver_proto_msgTypes[20].OneofWrappers = []any{
 		(*Report_Result)(nil),
 		(*Report_Event)(nil),
 	}
@@ -2950,8 +3304,8 @@ func file_holdfast_conformance_v1_driver_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_holdfast_conformance_v1_driver_proto_rawDesc), len(file_holdfast_conformance_v1_driver_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   26,
+			NumEnums:      4,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from protobuf import DescFile, Oneof
 
 
-_CommandFields: TypeAlias = Literal["id", "line", "hello", "open", "close", "acquire", "release", "renew", "convert", "check", "cancel", "look", "watch", "run", "proceed", "fence", "extra", "revoke"]
+_CommandFields: TypeAlias = Literal["id", "line", "hello", "open", "close", "acquire", "release", "renew", "convert", "check", "cancel", "look", "watch", "run", "proceed", "fence", "extra", "revoke", "work", "proclaim"]
 
 class Command(Message[_CommandFields]):
     """
@@ -60,13 +60,13 @@ class Command(Message[_CommandFields]):
             *,
             id: int = 0,
             line: str = "",
-            action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | Oneof[Literal["revoke"], Revoke] | None = None,
+            action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | Oneof[Literal["revoke"], Revoke] | Oneof[Literal["work"], Work] | Oneof[Literal["proclaim"], Proclaim] | None = None,
         ) -> None:
             pass
 
         id: int
         line: str
-        action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | Oneof[Literal["revoke"], Revoke] | None
+        action: Oneof[Literal["hello"], Hello] | Oneof[Literal["open"], Open] | Oneof[Literal["close"], Close] | Oneof[Literal["acquire"], Acquire] | Oneof[Literal["release"], Release] | Oneof[Literal["renew"], Renew] | Oneof[Literal["convert"], Convert] | Oneof[Literal["check"], Check] | Oneof[Literal["cancel"], Cancel] | Oneof[Literal["look"], Look] | Oneof[Literal["watch"], Watch] | Oneof[Literal["run"], Run] | Oneof[Literal["proceed"], Proceed] | Oneof[Literal["fence"], Fence] | Oneof[Literal["extra"], Extra] | Oneof[Literal["revoke"], Revoke] | Oneof[Literal["work"], Work] | Oneof[Literal["proclaim"], Proclaim] | None
 
 _HelloFields: TypeAlias = NoReturn
 
@@ -360,7 +360,7 @@ class Revoke(Message[_RevokeFields]):
         session_id: int
         grant_id: int
 
-_ClaimFields: TypeAlias = Literal["name", "mode", "permits", "take"]
+_ClaimFields: TypeAlias = Literal["name", "mode", "permits", "take", "numbered", "prefer_slots"]
 
 class Claim(Message[_ClaimFields]):
     """
@@ -395,9 +395,21 @@ class Claim(Message[_ClaimFields]):
             ```proto
             uint32 take = 4;
             ```
+        numbered:
+            If true, asks for numbered permits. Set only in requests. Requires the `pool` feature.
+
+            ```proto
+            bool numbered = 5;
+            ```
+        prefer_slots:
+            Slots that a numbered claim prefers. Set only in requests.
+
+            ```proto
+            repeated uint32 prefer_slots = 6 [packed = true];
+            ```
     """
 
-    __slots__ = ("name", "mode", "permits", "take")
+    __slots__ = ("name", "mode", "permits", "take", "numbered", "prefer_slots")
 
     if TYPE_CHECKING:
 
@@ -408,6 +420,8 @@ class Claim(Message[_ClaimFields]):
             mode: str = "",
             permits: int = 0,
             take: int = 0,
+            numbered: bool = False,
+            prefer_slots: list[int] | None = None,
         ) -> None:
             pass
 
@@ -415,8 +429,10 @@ class Claim(Message[_ClaimFields]):
         mode: str
         permits: int
         take: int
+        numbered: bool
+        prefer_slots: list[int]
 
-_AcquireFields: TypeAlias = Literal["client", "handle", "claims", "try", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "background", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared", "inside", "reentrant"]
+_AcquireFields: TypeAlias = Literal["client", "handle", "claims", "try", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "background", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared", "inside", "reentrant", "items"]
 
 class Acquire(Message[_AcquireFields]):
     """
@@ -564,9 +580,16 @@ class Acquire(Message[_AcquireFields]):
             ```proto
             bool reentrant = 22;
             ```
+        items:
+            If not empty, acquires one of these items from the pool that the only claim names. The driver
+            creates one pool for each client and name, on first use. Requires the `pool` feature.
+
+            ```proto
+            repeated string items = 23;
+            ```
     """
 
-    __slots__ = ("client", "handle", "claims", "try_", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "background", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared", "inside", "reentrant")
+    __slots__ = ("client", "handle", "claims", "try_", "wait_ms", "deadline_ms", "priority", "lease_ms", "max_hold_ms", "lock_delay_ms", "release_owner", "background", "metadata", "campaign", "parent", "owner", "min_hold_ms", "notify_contention", "job", "declared", "inside", "reentrant", "items")
 
     if TYPE_CHECKING:
 
@@ -595,6 +618,7 @@ class Acquire(Message[_AcquireFields]):
             declared: list[Claim] | None = None,
             inside: str = "",
             reentrant: bool = False,
+            items: list[str] | None = None,
         ) -> None:
             pass
 
@@ -620,6 +644,7 @@ class Acquire(Message[_AcquireFields]):
         declared: list[Claim]
         inside: str
         reentrant: bool
+        items: list[str]
 
 _ReleaseFields: TypeAlias = Literal["handle", "resign", "deadline_ms"]
 
@@ -820,7 +845,7 @@ _CancelFields: TypeAlias = Literal["command"]
 
 class Cancel(Message[_CancelFields]):
     """
-    Cancel cancels a blocked command with the language's own mechanism, or ends a Watch.
+    Cancel cancels a blocked command with the language's own mechanism, or ends a Watch or Work.
 
     ```proto
     message holdfast.conformance.v1.Cancel
@@ -1011,11 +1036,11 @@ class Run(Message[_RunFields]):
         client: str
         claims: list[Claim]
 
-_ProceedFields: TypeAlias = Literal["command"]
+_ProceedFields: TypeAlias = Literal["command", "fail"]
 
 class Proceed(Message[_ProceedFields]):
     """
-    Proceed resumes a Run command that has emitted STEP.
+    Proceed resumes a Run command that has emitted STEP, or makes the functions of a Work command finish.
 
     ```proto
     message holdfast.conformance.v1.Proceed
@@ -1023,14 +1048,21 @@ class Proceed(Message[_ProceedFields]):
 
     Attributes:
         command:
-            ID of the Run command.
+            ID of the Run or Work command.
 
             ```proto
             uint64 command = 1;
             ```
+        fail:
+            If true, the functions of the Work command fail with an error of the driver's own, which it
+            reports with the reason FAILED. Otherwise they return normally.
+
+            ```proto
+            bool fail = 2;
+            ```
     """
 
-    __slots__ = ("command",)
+    __slots__ = ("command", "fail")
 
     if TYPE_CHECKING:
 
@@ -1038,10 +1070,143 @@ class Proceed(Message[_ProceedFields]):
             self,
             *,
             command: int = 0,
+            fail: bool = False,
         ) -> None:
             pass
 
         command: int
+        fail: bool
+
+_WorkFields: TypeAlias = Literal["client", "kind", "name", "value", "partitions", "linger_ms", "reenter"]
+
+class Work(Message[_WorkFields]):
+    """
+    Work calls a helper with a function that reports its start and its end as ROW events; see
+    PROTOCOL.md. The driver sends the command's result when the helper returns.
+
+    ```proto
+    message holdfast.conformance.v1.Work
+    ```
+
+    Attributes:
+        client:
+            Name of the client to use.
+
+            ```proto
+            string client = 1;
+            ```
+        kind:
+            Helper to call.
+
+            ```proto
+            holdfast.conformance.v1.WorkKind kind = 2;
+            ```
+        name:
+            Name of the group or election, or a grant reference as text, depending on `kind`.
+
+            ```proto
+            string name = 3;
+            ```
+        value:
+            Text of the member, or value of the candidate.
+
+            ```proto
+            string value = 4;
+            ```
+        partitions:
+            Number of partitions of the group.
+
+            ```proto
+            uint32 partitions = 5;
+            ```
+        linger_ms:
+            Milliseconds for which the function keeps running after its cancellation signal.
+
+            ```proto
+            uint32 linger_ms = 6;
+            ```
+        reenter:
+            If not empty, the name of an exclusive reentrant lock that the function try-acquires and
+            releases before it reports its start.
+
+            ```proto
+            string reenter = 7;
+            ```
+    """
+
+    __slots__ = ("client", "kind", "name", "value", "partitions", "linger_ms", "reenter")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            client: str = "",
+            kind: WorkKind | None = None,
+            name: str = "",
+            value: str = "",
+            partitions: int = 0,
+            linger_ms: int = 0,
+            reenter: str = "",
+        ) -> None:
+            pass
+
+        client: str
+        kind: WorkKind
+        name: str
+        value: str
+        partitions: int
+        linger_ms: int
+        reenter: str
+
+_ProclaimFields: TypeAlias = Literal["handle", "command", "value"]
+
+class Proclaim(Message[_ProclaimFields]):
+    """
+    Proclaim changes a leader's value. It uses the election object of `handle` or of `command`.
+    Requires the `election` feature.
+
+    ```proto
+    message holdfast.conformance.v1.Proclaim
+    ```
+
+    Attributes:
+        handle:
+            Name of a handle that a campaign produced, and that may have ended. Empty if `command` is set.
+
+            ```proto
+            string handle = 1;
+            ```
+        command:
+            ID of a Work command of the kind LEAD, which need not be leading.
+
+            ```proto
+            uint64 command = 2;
+            ```
+        value:
+            New value.
+
+            ```proto
+            string value = 3;
+            ```
+    """
+
+    __slots__ = ("handle", "command", "value")
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self,
+            *,
+            handle: str = "",
+            command: int = 0,
+            value: str = "",
+        ) -> None:
+            pass
+
+        handle: str
+        command: int
+        value: str
 
 _FenceFields: TypeAlias = Literal["resource", "token", "read"]
 
@@ -1350,7 +1515,7 @@ class Failure(Message[_FailureFields]):
         unavailable: bool
         retry_after_ms: int
 
-_HandleFields: TypeAlias = Literal["held", "lost", "token", "grant_id", "session_id", "claims", "remaining_ms", "at_risk", "ended", "release_cause", "release_reason", "revoke_in_ms"]
+_HandleFields: TypeAlias = Literal["held", "lost", "token", "grant_id", "session_id", "claims", "remaining_ms", "at_risk", "ended", "release_cause", "release_reason", "revoke_in_ms", "slots", "item"]
 
 class Handle(Message[_HandleFields]):
     """
@@ -1434,9 +1599,21 @@ class Handle(Message[_HandleFields]):
             ```proto
             uint32 revoke_in_ms = 12;
             ```
+        slots:
+            Slots of the handle's numbered permits, in ascending order.
+
+            ```proto
+            repeated uint32 slots = 13 [packed = true];
+            ```
+        item:
+            Item that a pool gave with the handle.
+
+            ```proto
+            string item = 14;
+            ```
     """
 
-    __slots__ = ("held", "lost", "token", "grant_id", "session_id", "claims", "remaining_ms", "at_risk", "ended", "release_cause", "release_reason", "revoke_in_ms")
+    __slots__ = ("held", "lost", "token", "grant_id", "session_id", "claims", "remaining_ms", "at_risk", "ended", "release_cause", "release_reason", "revoke_in_ms", "slots", "item")
 
     if TYPE_CHECKING:
 
@@ -1455,6 +1632,8 @@ class Handle(Message[_HandleFields]):
             release_cause: str = "",
             release_reason: str = "",
             revoke_in_ms: int = 0,
+            slots: list[int] | None = None,
+            item: str = "",
         ) -> None:
             pass
 
@@ -1470,6 +1649,8 @@ class Handle(Message[_HandleFields]):
         release_cause: str
         release_reason: str
         revoke_in_ms: int
+        slots: list[int]
+        item: str
 
 _RowFields: TypeAlias = Literal["cells"]
 
@@ -1539,7 +1720,7 @@ class Event(Message[_EventFields]):
             uint64 command = 4;
             ```
         row:
-            For ROW, the item that the watch received.
+            For ROW, the item that the watch received, or the function's report.
 
             ```proto
             optional holdfast.conformance.v1.Row row = 5;
@@ -1675,6 +1856,12 @@ class LookKind(Enum):
             ```proto
             LOOK_KIND_SESSION = 6
             ```
+        CANDIDATES:
+            Lists the waiting candidates of an election. Requires the `election` feature.
+
+            ```proto
+            LOOK_KIND_CANDIDATES = 7
+            ```
     """
 
     UNSPECIFIED = 0
@@ -1684,6 +1871,7 @@ class LookKind(Enum):
     EXPLAIN = 4
     LEADER = 5
     SESSION = 6
+    CANDIDATES = 7
 
 class WatchKind(Enum):
     """
@@ -1717,6 +1905,46 @@ class WatchKind(Enum):
     UNSPECIFIED = 0
     LOCKS = 1
     LEADERS = 2
+
+class WorkKind(Enum):
+    """
+    WorkKind selects the helper that a Work command calls.
+
+    ```proto
+    enum holdfast.conformance.v1.WorkKind
+    ```
+
+    Attributes:
+        UNSPECIFIED:
+            Default value. Never sent.
+
+            ```proto
+            WORK_KIND_UNSPECIFIED = 0
+            ```
+        GROUP:
+            Runs a member of a partition group. Requires the `group` feature.
+
+            ```proto
+            WORK_KIND_GROUP = 1
+            ```
+        LEAD:
+            Leads an election, and campaigns again after a loss. Requires the `election` feature.
+
+            ```proto
+            WORK_KIND_LEAD = 2
+            ```
+        UNDER:
+            Works under a grant that another client acquired. Requires the `under` feature.
+
+            ```proto
+            WORK_KIND_UNDER = 3
+            ```
+    """
+
+    UNSPECIFIED = 0
+    GROUP = 1
+    LEAD = 2
+    UNDER = 3
 
 class EventKind(Enum):
     """
@@ -1752,7 +1980,7 @@ class EventKind(Enum):
             EVENT_KIND_ENDED = 3
             ```
         ROW:
-            A Watch command received an item, which is in `row`.
+            A Watch command received an item, or a function of a Work command started or stopped.
 
             ```proto
             EVENT_KIND_ROW = 4
@@ -1781,7 +2009,7 @@ class EventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1"\xc9\x07\n\x07Command\x12\x0e\n\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n\x04line\x18\x02 \x01(\tR\x04line\x126\n\x05hello\x18\x03 \x01(\x0b2\x1e.holdfast.conformance.v1.HelloH\x00R\x05hello\x123\n\x04open\x18\x04 \x01(\x0b2\x1d.holdfast.conformance.v1.OpenH\x00R\x04open\x126\n\x05close\x18\x05 \x01(\x0b2\x1e.holdfast.conformance.v1.CloseH\x00R\x05close\x12<\n\x07acquire\x18\x06 \x01(\x0b2 .holdfast.conformance.v1.AcquireH\x00R\x07acquire\x12<\n\x07release\x18\x07 \x01(\x0b2 .holdfast.conformance.v1.ReleaseH\x00R\x07release\x126\n\x05renew\x18\x08 \x01(\x0b2\x1e.holdfast.conformance.v1.RenewH\x00R\x05renew\x12<\n\x07convert\x18\t \x01(\x0b2 .holdfast.conformance.v1.ConvertH\x00R\x07convert\x126\n\x05check\x18\n \x01(\x0b2\x1e.holdfast.conformance.v1.CheckH\x00R\x05check\x129\n\x06cancel\x18\x0b \x01(\x0b2\x1f.holdfast.conformance.v1.CancelH\x00R\x06cancel\x123\n\x04look\x18\x0c \x01(\x0b2\x1d.holdfast.conformance.v1.LookH\x00R\x04look\x126\n\x05watch\x18\r \x01(\x0b2\x1e.holdfast.conformance.v1.WatchH\x00R\x05watch\x120\n\x03run\x18\x0e \x01(\x0b2\x1c.holdfast.conformance.v1.RunH\x00R\x03run\x12<\n\x07proceed\x18\x0f \x01(\x0b2 .holdfast.conformance.v1.ProceedH\x00R\x07proceed\x126\n\x05fence\x18\x10 \x01(\x0b2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n\x05extra\x18\x11 \x01(\x0b2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extra\x129\n\x06revoke\x18\x12 \x01(\x0b2\x1f.holdfast.conformance.v1.RevokeH\x00R\x06revokeB\x08\n\x06action"\x07\n\x05Hello"\x9b\x05\n\x04Open\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06flavor\x18\x02 \x01(\tR\x06flavor\x12\x1c\n\tendpoints\x18\x03 \x03(\tR\tendpoints\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x1a\n\x06ttl_ms\x18\x05 \x01(\rH\x00R\x05ttlMs\x88\x01\x01\x12+\n\x0fcall_timeout_ms\x18\x06 \x01(\rH\x01R\rcallTimeoutMs\x88\x01\x01\x12-\n\x10safety_margin_ms\x18\x07 \x01(\rH\x02R\x0esafetyMarginMs\x88\x01\x01\x12(\n\rfollow_leader\x18\x08 \x01(\x08H\x03R\x0cfollowLeader\x88\x01\x01\x12\x1a\n\x08metadata\x18\t \x01(\tR\x08metadata\x12\x1c\n\tauthority\x18\n \x01(\tR\tauthority\x12\x1a\n\x08identity\x18\x0b \x01(\tR\x08identity\x12\x1d\n\nauth_token\x18\x0c \x01(\tR\tauthToken\x12&\n\x0fauth_token_file\x18\r \x01(\tR\rauthTokenFile\x12,\n\x12auth_callback_file\x18\x0e \x01(\tR\x10authCallbackFile\x12\x17\n\x07ca_file\x18\x0f \x01(\tR\x06caFile\x12\x1b\n\tcert_file\x18\x10 \x01(\tR\x08certFile\x12\x19\n\x08key_file\x18\x11 \x01(\tR\x07keyFile\x12#\n\rtrusted_hosts\x18\x12 \x03(\tR\x0ctrustedHostsB\t\n\x07_ttl_msB\x12\n\x10_call_timeout_msB\x13\n\x11_safety_margin_msB\x10\n\x0e_follow_leader"l\n\x05Close\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12"\n\ntimeout_ms\x18\x02 \x01(\rH\x00R\ttimeoutMs\x88\x01\x01\x12\x18\n\x07release\x18\x03 \x01(\x08R\x07releaseB\r\n\x0b_timeout_ms"Z\n\x06Revoke\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x19\n\x08grant_id\x18\x03 \x01(\x03R\x07grantId"]\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x02 \x01(\tR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take"\xbf\x06\n\x07Acquire\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x126\n\x06claims\x18\x03 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12\x10\n\x03try\x18\x04 \x01(\x08R\x03try\x12\x1c\n\x07wait_ms\x18\x05 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12$\n\x0bdeadline_ms\x18\x06 \x01(\rH\x01R\ndeadlineMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x07 \x01(\x11H\x02R\x08priority\x88\x01\x01\x12\x1e\n\x08lease_ms\x18\x08 \x01(\rH\x03R\x07leaseMs\x88\x01\x01\x12#\n\x0bmax_hold_ms\x18\t \x01(\rH\x04R\tmaxHoldMs\x88\x01\x01\x12\'\n\rlock_delay_ms\x18\n \x01(\rH\x05R\x0blockDelayMs\x88\x01\x01\x12#\n\rrelease_owner\x18\x0b \x01(\x08R\x0creleaseOwner\x12\x1e\n\nbackground\x18\x0c \x01(\x08R\nbackground\x12\x1a\n\x08metadata\x18\r \x01(\tR\x08metadata\x12\x1a\n\x08campaign\x18\x0e \x01(\x08R\x08campaign\x12\x16\n\x06parent\x18\x0f \x01(\tR\x06parent\x12\x14\n\x05owner\x18\x10 \x01(\tR\x05owner\x12#\n\x0bmin_hold_ms\x18\x11 \x01(\rH\x06R\tminHoldMs\x88\x01\x01\x12+\n\x11notify_contention\x18\x12 \x01(\x08R\x10notifyContention\x12\x10\n\x03job\x18\x13 \x01(\tR\x03job\x12:\n\x08declared\x18\x14 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x08declared\x12\x16\n\x06inside\x18\x15 \x01(\tR\x06inside\x12\x1c\n\treentrant\x18\x16 \x01(\x08R\treentrantB\n\n\x08_wait_msB\x0e\n\x0c_deadline_msB\x0b\n\t_priorityB\x0b\n\t_lease_msB\x0e\n\x0c_max_hold_msB\x10\n\x0e_lock_delay_msB\x0e\n\x0c_min_hold_ms"o\n\x07Release\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x16\n\x06resign\x18\x02 \x01(\x08R\x06resign\x12$\n\x0bdeadline_ms\x18\x03 \x01(\rH\x00R\ndeadlineMs\x88\x01\x01B\x0e\n\x0c_deadline_ms"\x81\x01\n\x05Renew\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x1e\n\x08lease_ms\x18\x02 \x01(\rH\x00R\x07leaseMs\x88\x01\x01\x12#\n\x0bmin_hold_ms\x18\x03 \x01(\rH\x01R\tminHoldMs\x88\x01\x01B\x0b\n\t_lease_msB\x0e\n\x0c_min_hold_ms"\xa1\x01\n\x07Convert\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x03 \x01(\tR\x04mode\x12\x1c\n\x07wait_ms\x18\x04 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x05 \x01(\x11H\x01R\x08priority\x88\x01\x01B\n\n\x08_wait_msB\x0b\n\t_priority"\x1f\n\x05Check\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle""\n\x06Cancel\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"\xaf\x01\n\x04Look\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x125\n\x04kind\x18\x02 \x01(\x0e2!.holdfast.conformance.v1.LookKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12 \n\tpage_size\x18\x05 \x01(\rH\x00R\x08pageSize\x88\x01\x01B\x0c\n\n_page_size"\x83\x01\n\x05Watch\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x04kind\x18\x02 \x01(\x0e2".holdfast.conformance.v1.WatchKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n\x06cursor\x18\x04 \x01(\tR\x06cursor"U\n\x03Run\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x06claims\x18\x02 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims"#\n\x07Proceed\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"M\n\x05Fence\x12\x1a\n\x08resource\x18\x01 \x01(\tR\x08resource\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12\x12\n\x04read\x18\x03 \x01(\x08R\x04read"K\n\x05Extra\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x03 \x01(\tR\x06handle"\x85\x01\n\x06Report\x129\n\x06result\x18\x01 \x01(\x0b2\x1f.holdfast.conformance.v1.ResultH\x00R\x06result\x126\n\x05event\x18\x02 \x01(\x0b2\x1e.holdfast.conformance.v1.EventH\x00R\x05eventB\x08\n\x06report"\xd0\x02\n\x06Result\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12:\n\x07failure\x18\x04 \x01(\x0b2 .holdfast.conformance.v1.FailureR\x07failure\x127\n\x06handle\x18\x05 \x01(\x0b2\x1f.holdfast.conformance.v1.HandleR\x06handle\x120\n\x04rows\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x04rows\x12\x1a\n\x08attempts\x18\x07 \x01(\rR\x08attempts\x127\n\x06driver\x18\x08 \x01(\x0b2\x1f.holdfast.conformance.v1.DriverR\x06driver"\x9b\x02\n\x07Failure\x12\x14\n\x05field\x18\x01 \x01(\tR\x05field\x12\x14\n\x05limit\x18\x02 \x01(\tR\x05limit\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x128\n\x08blockers\x18\x05 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x08blockers\x122\n\x05cycle\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x05cycle\x12 \n\x0bunavailable\x18\x07 \x01(\x08R\x0bunavailable\x12$\n\x0eretry_after_ms\x18\x08 \x01(\rR\x0cretryAfterMs"\xf8\x02\n\x06Handle\x12\x12\n\x04held\x18\x01 \x01(\x08R\x04held\x12\x12\n\x04lost\x18\x02 \x01(\tR\x04lost\x12\x14\n\x05token\x18\x03 \x01(\x03R\x05token\x12\x19\n\x08grant_id\x18\x04 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x126\n\x06claims\x18\x06 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12!\n\x0cremaining_ms\x18\x07 \x01(\rR\x0bremainingMs\x12\x17\n\x07at_risk\x18\x08 \x01(\x08R\x06atRisk\x12\x14\n\x05ended\x18\t \x01(\x08R\x05ended\x12#\n\rrelease_cause\x18\n \x01(\tR\x0creleaseCause\x12%\n\x0erelease_reason\x18\x0b \x01(\tR\rreleaseReason\x12 \n\x0crevoke_in_ms\x18\x0c \x01(\rR\nrevokeInMs"~\n\x03Row\x12=\n\x05cells\x18\x01 \x03(\x0b2\'.holdfast.conformance.v1.Row.CellsEntryR\x05cells\x1a8\n\nCellsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01"\xb5\x01\n\x05Event\x126\n\x04kind\x18\x01 \x01(\x0e2".holdfast.conformance.v1.EventKindR\x04kind\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x18\n\x07command\x18\x04 \x01(\x04R\x07command\x12.\n\x03row\x18\x05 \x01(\x0b2\x1c.holdfast.conformance.v1.RowR\x03row"j\n\x06Driver\x12\x10\n\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n\x07version\x18\x02 \x01(\tR\x07version\x12\x18\n\x07flavors\x18\x03 \x03(\tR\x07flavors\x12\x1a\n\x08features\x18\x04 \x03(\tR\x08features*\xaa\x01\n\x08LookKind\x12\x19\n\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n\x0fLOOK_KIND_LOCKS\x10\x02\x12\x16\n\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n\x11LOOK_KIND_SESSION\x10\x06*U\n\tWatchKind\x12\x1a\n\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n\x12WATCH_KIND_LEADERS\x10\x02*\xb5\x01\n\tEventKind\x12\x1a\n\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fEVENT_KIND_LOST\x10\x01\x12\x16\n\x12EVENT_KIND_AT_RISK\x10\x02\x12\x14\n\x10EVENT_KIND_ENDED\x10\x03\x12\x12\n\x0eEVENT_KIND_ROW\x10\x04\x12\x13\n\x0fEVENT_KIND_STEP\x10\x05\x12 \n\x1cEVENT_KIND_RELEASE_REQUESTED\x10\x06BUZSgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1;conformancev1b\x06proto3',
+    b'\n$holdfast/conformance/v1/driver.proto\x12\x17holdfast.conformance.v1"\xbf\x08\n\x07Command\x12\x0e\n\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n\x04line\x18\x02 \x01(\tR\x04line\x126\n\x05hello\x18\x03 \x01(\x0b2\x1e.holdfast.conformance.v1.HelloH\x00R\x05hello\x123\n\x04open\x18\x04 \x01(\x0b2\x1d.holdfast.conformance.v1.OpenH\x00R\x04open\x126\n\x05close\x18\x05 \x01(\x0b2\x1e.holdfast.conformance.v1.CloseH\x00R\x05close\x12<\n\x07acquire\x18\x06 \x01(\x0b2 .holdfast.conformance.v1.AcquireH\x00R\x07acquire\x12<\n\x07release\x18\x07 \x01(\x0b2 .holdfast.conformance.v1.ReleaseH\x00R\x07release\x126\n\x05renew\x18\x08 \x01(\x0b2\x1e.holdfast.conformance.v1.RenewH\x00R\x05renew\x12<\n\x07convert\x18\t \x01(\x0b2 .holdfast.conformance.v1.ConvertH\x00R\x07convert\x126\n\x05check\x18\n \x01(\x0b2\x1e.holdfast.conformance.v1.CheckH\x00R\x05check\x129\n\x06cancel\x18\x0b \x01(\x0b2\x1f.holdfast.conformance.v1.CancelH\x00R\x06cancel\x123\n\x04look\x18\x0c \x01(\x0b2\x1d.holdfast.conformance.v1.LookH\x00R\x04look\x126\n\x05watch\x18\r \x01(\x0b2\x1e.holdfast.conformance.v1.WatchH\x00R\x05watch\x120\n\x03run\x18\x0e \x01(\x0b2\x1c.holdfast.conformance.v1.RunH\x00R\x03run\x12<\n\x07proceed\x18\x0f \x01(\x0b2 .holdfast.conformance.v1.ProceedH\x00R\x07proceed\x126\n\x05fence\x18\x10 \x01(\x0b2\x1e.holdfast.conformance.v1.FenceH\x00R\x05fence\x126\n\x05extra\x18\x11 \x01(\x0b2\x1e.holdfast.conformance.v1.ExtraH\x00R\x05extra\x129\n\x06revoke\x18\x12 \x01(\x0b2\x1f.holdfast.conformance.v1.RevokeH\x00R\x06revoke\x123\n\x04work\x18\x13 \x01(\x0b2\x1d.holdfast.conformance.v1.WorkH\x00R\x04work\x12?\n\x08proclaim\x18\x14 \x01(\x0b2!.holdfast.conformance.v1.ProclaimH\x00R\x08proclaimB\x08\n\x06action"\x07\n\x05Hello"\x9b\x05\n\x04Open\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06flavor\x18\x02 \x01(\tR\x06flavor\x12\x1c\n\tendpoints\x18\x03 \x03(\tR\tendpoints\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x1a\n\x06ttl_ms\x18\x05 \x01(\rH\x00R\x05ttlMs\x88\x01\x01\x12+\n\x0fcall_timeout_ms\x18\x06 \x01(\rH\x01R\rcallTimeoutMs\x88\x01\x01\x12-\n\x10safety_margin_ms\x18\x07 \x01(\rH\x02R\x0esafetyMarginMs\x88\x01\x01\x12(\n\rfollow_leader\x18\x08 \x01(\x08H\x03R\x0cfollowLeader\x88\x01\x01\x12\x1a\n\x08metadata\x18\t \x01(\tR\x08metadata\x12\x1c\n\tauthority\x18\n \x01(\tR\tauthority\x12\x1a\n\x08identity\x18\x0b \x01(\tR\x08identity\x12\x1d\n\nauth_token\x18\x0c \x01(\tR\tauthToken\x12&\n\x0fauth_token_file\x18\r \x01(\tR\rauthTokenFile\x12,\n\x12auth_callback_file\x18\x0e \x01(\tR\x10authCallbackFile\x12\x17\n\x07ca_file\x18\x0f \x01(\tR\x06caFile\x12\x1b\n\tcert_file\x18\x10 \x01(\tR\x08certFile\x12\x19\n\x08key_file\x18\x11 \x01(\tR\x07keyFile\x12#\n\rtrusted_hosts\x18\x12 \x03(\tR\x0ctrustedHostsB\t\n\x07_ttl_msB\x12\n\x10_call_timeout_msB\x13\n\x11_safety_margin_msB\x10\n\x0e_follow_leader"l\n\x05Close\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12"\n\ntimeout_ms\x18\x02 \x01(\rH\x00R\ttimeoutMs\x88\x01\x01\x12\x18\n\x07release\x18\x03 \x01(\x08R\x07releaseB\r\n\x0b_timeout_ms"Z\n\x06Revoke\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x19\n\x08grant_id\x18\x03 \x01(\x03R\x07grantId"\x9c\x01\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x02 \x01(\tR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n\x08numbered\x18\x05 \x01(\x08R\x08numbered\x12!\n\x0cprefer_slots\x18\x06 \x03(\rR\x0bpreferSlots"\xd5\x06\n\x07Acquire\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x126\n\x06claims\x18\x03 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12\x10\n\x03try\x18\x04 \x01(\x08R\x03try\x12\x1c\n\x07wait_ms\x18\x05 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12$\n\x0bdeadline_ms\x18\x06 \x01(\rH\x01R\ndeadlineMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x07 \x01(\x11H\x02R\x08priority\x88\x01\x01\x12\x1e\n\x08lease_ms\x18\x08 \x01(\rH\x03R\x07leaseMs\x88\x01\x01\x12#\n\x0bmax_hold_ms\x18\t \x01(\rH\x04R\tmaxHoldMs\x88\x01\x01\x12\'\n\rlock_delay_ms\x18\n \x01(\rH\x05R\x0blockDelayMs\x88\x01\x01\x12#\n\rrelease_owner\x18\x0b \x01(\x08R\x0creleaseOwner\x12\x1e\n\nbackground\x18\x0c \x01(\x08R\nbackground\x12\x1a\n\x08metadata\x18\r \x01(\tR\x08metadata\x12\x1a\n\x08campaign\x18\x0e \x01(\x08R\x08campaign\x12\x16\n\x06parent\x18\x0f \x01(\tR\x06parent\x12\x14\n\x05owner\x18\x10 \x01(\tR\x05owner\x12#\n\x0bmin_hold_ms\x18\x11 \x01(\rH\x06R\tminHoldMs\x88\x01\x01\x12+\n\x11notify_contention\x18\x12 \x01(\x08R\x10notifyContention\x12\x10\n\x03job\x18\x13 \x01(\tR\x03job\x12:\n\x08declared\x18\x14 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x08declared\x12\x16\n\x06inside\x18\x15 \x01(\tR\x06inside\x12\x1c\n\treentrant\x18\x16 \x01(\x08R\treentrant\x12\x14\n\x05items\x18\x17 \x03(\tR\x05itemsB\n\n\x08_wait_msB\x0e\n\x0c_deadline_msB\x0b\n\t_priorityB\x0b\n\t_lease_msB\x0e\n\x0c_max_hold_msB\x10\n\x0e_lock_delay_msB\x0e\n\x0c_min_hold_ms"o\n\x07Release\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x16\n\x06resign\x18\x02 \x01(\x08R\x06resign\x12$\n\x0bdeadline_ms\x18\x03 \x01(\rH\x00R\ndeadlineMs\x88\x01\x01B\x0e\n\x0c_deadline_ms"\x81\x01\n\x05Renew\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x1e\n\x08lease_ms\x18\x02 \x01(\rH\x00R\x07leaseMs\x88\x01\x01\x12#\n\x0bmin_hold_ms\x18\x03 \x01(\rH\x01R\tminHoldMs\x88\x01\x01B\x0b\n\t_lease_msB\x0e\n\x0c_min_hold_ms"\xa1\x01\n\x07Convert\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n\x04mode\x18\x03 \x01(\tR\x04mode\x12\x1c\n\x07wait_ms\x18\x04 \x01(\rH\x00R\x06waitMs\x88\x01\x01\x12\x1f\n\x08priority\x18\x05 \x01(\x11H\x01R\x08priority\x88\x01\x01B\n\n\x08_wait_msB\x0b\n\t_priority"\x1f\n\x05Check\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle""\n\x06Cancel\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command"\xaf\x01\n\x04Look\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x125\n\x04kind\x18\x02 \x01(\x0e2!.holdfast.conformance.v1.LookKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12 \n\tpage_size\x18\x05 \x01(\rH\x00R\x08pageSize\x88\x01\x01B\x0c\n\n_page_size"\x83\x01\n\x05Watch\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x04kind\x18\x02 \x01(\x0e2".holdfast.conformance.v1.WatchKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n\x06cursor\x18\x04 \x01(\tR\x06cursor"U\n\x03Run\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x126\n\x06claims\x18\x02 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims"7\n\x07Proceed\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command\x12\x12\n\x04fail\x18\x02 \x01(\x08R\x04fail"\xd6\x01\n\x04Work\x12\x16\n\x06client\x18\x01 \x01(\tR\x06client\x125\n\x04kind\x18\x02 \x01(\x0e2!.holdfast.conformance.v1.WorkKindR\x04kind\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n\x05value\x18\x04 \x01(\tR\x05value\x12\x1e\n\npartitions\x18\x05 \x01(\rR\npartitions\x12\x1b\n\tlinger_ms\x18\x06 \x01(\rR\x08lingerMs\x12\x18\n\x07reenter\x18\x07 \x01(\tR\x07reenter"R\n\x08Proclaim\x12\x16\n\x06handle\x18\x01 \x01(\tR\x06handle\x12\x18\n\x07command\x18\x02 \x01(\x04R\x07command\x12\x14\n\x05value\x18\x03 \x01(\tR\x05value"M\n\x05Fence\x12\x1a\n\x08resource\x18\x01 \x01(\tR\x08resource\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12\x12\n\x04read\x18\x03 \x01(\x08R\x04read"K\n\x05Extra\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06client\x18\x02 \x01(\tR\x06client\x12\x16\n\x06handle\x18\x03 \x01(\tR\x06handle"\x85\x01\n\x06Report\x129\n\x06result\x18\x01 \x01(\x0b2\x1f.holdfast.conformance.v1.ResultH\x00R\x06result\x126\n\x05event\x18\x02 \x01(\x0b2\x1e.holdfast.conformance.v1.EventH\x00R\x05eventB\x08\n\x06report"\xd0\x02\n\x06Result\x12\x18\n\x07command\x18\x01 \x01(\x04R\x07command\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x18\n\x07message\x18\x03 \x01(\tR\x07message\x12:\n\x07failure\x18\x04 \x01(\x0b2 .holdfast.conformance.v1.FailureR\x07failure\x127\n\x06handle\x18\x05 \x01(\x0b2\x1f.holdfast.conformance.v1.HandleR\x06handle\x120\n\x04rows\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x04rows\x12\x1a\n\x08attempts\x18\x07 \x01(\rR\x08attempts\x127\n\x06driver\x18\x08 \x01(\x0b2\x1f.holdfast.conformance.v1.DriverR\x06driver"\x9b\x02\n\x07Failure\x12\x14\n\x05field\x18\x01 \x01(\tR\x05field\x12\x14\n\x05limit\x18\x02 \x01(\tR\x05limit\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x128\n\x08blockers\x18\x05 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x08blockers\x122\n\x05cycle\x18\x06 \x03(\x0b2\x1c.holdfast.conformance.v1.RowR\x05cycle\x12 \n\x0bunavailable\x18\x07 \x01(\x08R\x0bunavailable\x12$\n\x0eretry_after_ms\x18\x08 \x01(\rR\x0cretryAfterMs"\xa2\x03\n\x06Handle\x12\x12\n\x04held\x18\x01 \x01(\x08R\x04held\x12\x12\n\x04lost\x18\x02 \x01(\tR\x04lost\x12\x14\n\x05token\x18\x03 \x01(\x03R\x05token\x12\x19\n\x08grant_id\x18\x04 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x126\n\x06claims\x18\x06 \x03(\x0b2\x1e.holdfast.conformance.v1.ClaimR\x06claims\x12!\n\x0cremaining_ms\x18\x07 \x01(\rR\x0bremainingMs\x12\x17\n\x07at_risk\x18\x08 \x01(\x08R\x06atRisk\x12\x14\n\x05ended\x18\t \x01(\x08R\x05ended\x12#\n\rrelease_cause\x18\n \x01(\tR\x0creleaseCause\x12%\n\x0erelease_reason\x18\x0b \x01(\tR\rreleaseReason\x12 \n\x0crevoke_in_ms\x18\x0c \x01(\rR\nrevokeInMs\x12\x14\n\x05slots\x18\r \x03(\rR\x05slots\x12\x12\n\x04item\x18\x0e \x01(\tR\x04item"~\n\x03Row\x12=\n\x05cells\x18\x01 \x03(\x0b2\'.holdfast.conformance.v1.Row.CellsEntryR\x05cells\x1a8\n\nCellsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01"\xb5\x01\n\x05Event\x126\n\x04kind\x18\x01 \x01(\x0e2".holdfast.conformance.v1.EventKindR\x04kind\x12\x16\n\x06handle\x18\x02 \x01(\tR\x06handle\x12\x12\n\x04lost\x18\x03 \x01(\tR\x04lost\x12\x18\n\x07command\x18\x04 \x01(\x04R\x07command\x12.\n\x03row\x18\x05 \x01(\x0b2\x1c.holdfast.conformance.v1.RowR\x03row"j\n\x06Driver\x12\x10\n\x03sdk\x18\x01 \x01(\tR\x03sdk\x12\x18\n\x07version\x18\x02 \x01(\tR\x07version\x12\x18\n\x07flavors\x18\x03 \x03(\tR\x07flavors\x12\x1a\n\x08features\x18\x04 \x03(\tR\x08features*\xc4\x01\n\x08LookKind\x12\x19\n\x15LOOK_KIND_UNSPECIFIED\x10\x00\x12\x12\n\x0eLOOK_KIND_LOCK\x10\x01\x12\x13\n\x0fLOOK_KIND_LOCKS\x10\x02\x12\x16\n\x12LOOK_KIND_SESSIONS\x10\x03\x12\x15\n\x11LOOK_KIND_EXPLAIN\x10\x04\x12\x14\n\x10LOOK_KIND_LEADER\x10\x05\x12\x15\n\x11LOOK_KIND_SESSION\x10\x06\x12\x18\n\x14LOOK_KIND_CANDIDATES\x10\x07*U\n\tWatchKind\x12\x1a\n\x16WATCH_KIND_UNSPECIFIED\x10\x00\x12\x14\n\x10WATCH_KIND_LOCKS\x10\x01\x12\x16\n\x12WATCH_KIND_LEADERS\x10\x02*c\n\x08WorkKind\x12\x19\n\x15WORK_KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fWORK_KIND_GROUP\x10\x01\x12\x12\n\x0eWORK_KIND_LEAD\x10\x02\x12\x13\n\x0fWORK_KIND_UNDER\x10\x03*\xb5\x01\n\tEventKind\x12\x1a\n\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x13\n\x0fEVENT_KIND_LOST\x10\x01\x12\x16\n\x12EVENT_KIND_AT_RISK\x10\x02\x12\x14\n\x10EVENT_KIND_ENDED\x10\x03\x12\x12\n\x0eEVENT_KIND_ROW\x10\x04\x12\x13\n\x0fEVENT_KIND_STEP\x10\x05\x12 \n\x1cEVENT_KIND_RELEASE_REQUESTED\x10\x06BUZSgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1;conformancev1b\x06proto3',
     [],
     {
         "Command": Command,
@@ -1800,6 +2028,8 @@ _DESC = file_desc(
         "Watch": Watch,
         "Run": Run,
         "Proceed": Proceed,
+        "Work": Work,
+        "Proclaim": Proclaim,
         "Fence": Fence,
         "Extra": Extra,
         "Report": Report,
@@ -1811,6 +2041,7 @@ _DESC = file_desc(
         "Driver": Driver,
         "LookKind": LookKind,
         "WatchKind": WatchKind,
+        "WorkKind": WorkKind,
         "EventKind": EventKind,
     },
 )

@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file holdfast/conformance/v1/driver.proto.
  */
 export const file_holdfast_conformance_v1_driver: GenFile = /*@__PURE__*/
-  fileDesc("CiRob2xkZmFzdC9jb25mb3JtYW5jZS92MS9kcml2ZXIucHJvdG8SF2hvbGRmYXN0LmNvbmZvcm1hbmNlLnYxIskGCgdDb21tYW5kEgoKAmlkGAEgASgEEgwKBGxpbmUYAiABKAkSLwoFaGVsbG8YAyABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IZWxsb0gAEi0KBG9wZW4YBCABKAsyHS5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5PcGVuSAASLwoFY2xvc2UYBSABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5DbG9zZUgAEjMKB2FjcXVpcmUYBiABKAsyIC5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5BY3F1aXJlSAASMwoHcmVsZWFzZRgHIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbGVhc2VIABIvCgVyZW5ldxgIIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbmV3SAASMwoHY29udmVydBgJIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNvbnZlcnRIABIvCgVjaGVjaxgKIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNoZWNrSAASMQoGY2FuY2VsGAsgASgLMh8uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2FuY2VsSAASLQoEbG9vaxgMIAEoCzIdLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkxvb2tIABIvCgV3YXRjaBgNIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLldhdGNoSAASKwoDcnVuGA4gASgLMhwuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuUnVuSAASMwoHcHJvY2VlZBgPIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlByb2NlZWRIABIvCgVmZW5jZRgQIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkZlbmNlSAASLwoFZXh0cmEYESABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5FeHRyYUgAEjEKBnJldm9rZRgSIAEoCzIfLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJldm9rZUgAQggKBmFjdGlvbiIHCgVIZWxsbyLNAwoET3BlbhIOCgZjbGllbnQYASABKAkSDgoGZmxhdm9yGAIgASgJEhEKCWVuZHBvaW50cxgDIAMoCRIRCgluYW1lc3BhY2UYBCABKAkSEwoGdHRsX21zGAUgASgNSACIAQESHAoPY2FsbF90aW1lb3V0X21zGAYgASgNSAGIAQESHQoQc2FmZXR5X21hcmdpbl9tcxgHIAEoDUgCiAEBEhoKDWZvbGxvd19sZWFkZXIYCCABKAhIA4gBARIQCghtZXRhZGF0YRgJIAEoCRIRCglhdXRob3JpdHkYCiABKAkSEAoIaWRlbnRpdHkYCyABKAkSEgoKYXV0aF90b2tlbhgMIAEoCRIXCg9hdXRoX3Rva2VuX2ZpbGUYDSABKAkSGgoSYXV0aF9jYWxsYmFja19maWxlGA4gASgJEg8KB2NhX2ZpbGUYDyABKAkSEQoJY2VydF9maWxlGBAgASgJEhAKCGtleV9maWxlGBEgASgJEhUKDXRydXN0ZWRfaG9zdHMYEiADKAlCCQoHX3R0bF9tc0ISChBfY2FsbF90aW1lb3V0X21zQhMKEV9zYWZldHlfbWFyZ2luX21zQhAKDl9mb2xsb3dfbGVhZGVyIlAKBUNsb3NlEg4KBmNsaWVudBgBIAEoCRIXCgp0aW1lb3V0X21zGAIgASgNSACIAQESDwoHcmVsZWFzZRgDIAEoCEINCgtfdGltZW91dF9tcyI+CgZSZXZva2USDgoGY2xpZW50GAEgASgJEhIKCnNlc3Npb25faWQYAiABKAQSEAoIZ3JhbnRfaWQYAyABKAMiQgoFQ2xhaW0SDAoEbmFtZRgBIAEoCRIMCgRtb2RlGAIgASgJEg8KB3Blcm1pdHMYAyABKA0SDAoEdGFrZRgEIAEoDSLnBAoHQWNxdWlyZRIOCgZjbGllbnQYASABKAkSDgoGaGFuZGxlGAIgASgJEi4KBmNsYWltcxgDIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEgsKA3RyeRgEIAEoCBIUCgd3YWl0X21zGAUgASgNSACIAQESGAoLZGVhZGxpbmVfbXMYBiABKA1IAYgBARIVCghwcmlvcml0eRgHIAEoEUgCiAEBEhUKCGxlYXNlX21zGAggASgNSAOIAQESGAoLbWF4X2hvbGRfbXMYCSABKA1IBIgBARIaCg1sb2NrX2RlbGF5X21zGAogASgNSAWIAQESFQoNcmVsZWFzZV9vd25lchgLIAEoCBISCgpiYWNrZ3JvdW5kGAwgASgIEhAKCG1ldGFkYXRhGA0gASgJEhAKCGNhbXBhaWduGA4gASgIEg4KBnBhcmVudBgPIAEoCRINCgVvd25lchgQIAEoCRIYCgttaW5faG9sZF9tcxgRIAEoDUgGiAEBEhkKEW5vdGlmeV9jb250ZW50aW9uGBIgASgIEgsKA2pvYhgTIAEoCRIwCghkZWNsYXJlZBgUIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEg4KBmluc2lkZRgVIAEoCRIRCglyZWVudHJhbnQYFiABKAhCCgoIX3dhaXRfbXNCDgoMX2RlYWRsaW5lX21zQgsKCV9wcmlvcml0eUILCglfbGVhc2VfbXNCDgoMX21heF9ob2xkX21zQhAKDl9sb2NrX2RlbGF5X21zQg4KDF9taW5faG9sZF9tcyJTCgdSZWxlYXNlEg4KBmhhbmRsZRgBIAEoCRIOCgZyZXNpZ24YAiABKAgSGAoLZGVhZGxpbmVfbXMYAyABKA1IAIgBAUIOCgxfZGVhZGxpbmVfbXMiZQoFUmVuZXcSDgoGaGFuZGxlGAEgASgJEhUKCGxlYXNlX21zGAIgASgNSACIAQESGAoLbWluX2hvbGRfbXMYAyABKA1IAYgBAUILCglfbGVhc2VfbXNCDgoMX21pbl9ob2xkX21zInsKB0NvbnZlcnQSDgoGaGFuZGxlGAEgASgJEgwKBG5hbWUYAiABKAkSDAoEbW9kZRgDIAEoCRIUCgd3YWl0X21zGAQgASgNSACIAQESFQoIcHJpb3JpdHkYBSABKBFIAYgBAUIKCghfd2FpdF9tc0ILCglfcHJpb3JpdHkiFwoFQ2hlY2sSDgoGaGFuZGxlGAEgASgJIhkKBkNhbmNlbBIPCgdjb21tYW5kGAEgASgEIooBCgRMb29rEg4KBmNsaWVudBgBIAEoCRIvCgRraW5kGAIgASgOMiEuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuTG9va0tpbmQSDAoEbmFtZRgDIAEoCRINCgVzdGFsZRgEIAEoCBIWCglwYWdlX3NpemUYBSABKA1IAIgBAUIMCgpfcGFnZV9zaXplImcKBVdhdGNoEg4KBmNsaWVudBgBIAEoCRIwCgRraW5kGAIgASgOMiIuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuV2F0Y2hLaW5kEgwKBG5hbWUYAyABKAkSDgoGY3Vyc29yGAQgASgJIkUKA1J1bhIOCgZjbGllbnQYASABKAkSLgoGY2xhaW1zGAIgAygLMh4uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2xhaW0iGgoHUHJvY2VlZBIPCgdjb21tYW5kGAEgASgEIjYKBUZlbmNlEhAKCHJlc291cmNlGAEgASgJEg0KBXRva2VuGAIgASgDEgwKBHJlYWQYAyABKAgiNQoFRXh0cmESDAoEbmFtZRgBIAEoCRIOCgZjbGllbnQYAiABKAkSDgoGaGFuZGxlGAMgASgJInYKBlJlcG9ydBIxCgZyZXN1bHQYASABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5SZXN1bHRIABIvCgVldmVudBgCIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50SABCCAoGcmVwb3J0Io0CCgZSZXN1bHQSDwoHY29tbWFuZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIxCgdmYWlsdXJlGAQgASgLMiAuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuRmFpbHVyZRIvCgZoYW5kbGUYBSABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IYW5kbGUSKgoEcm93cxgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIQCghhdHRlbXB0cxgHIAEoDRIvCgZkcml2ZXIYCCABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5Ecml2ZXIi0QEKB0ZhaWx1cmUSDQoFZmllbGQYASABKAkSDQoFbGltaXQYAiABKAkSDAoEbG9zdBgDIAEoCRIQCghwb3NpdGlvbhgEIAEoDRIuCghibG9ja2VycxgFIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIrCgVjeWNsZRgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxITCgt1bmF2YWlsYWJsZRgHIAEoCBIWCg5yZXRyeV9hZnRlcl9tcxgIIAEoDSKEAgoGSGFuZGxlEgwKBGhlbGQYASABKAgSDAoEbG9zdBgCIAEoCRINCgV0b2tlbhgDIAEoAxIQCghncmFudF9pZBgEIAEoAxISCgpzZXNzaW9uX2lkGAUgASgEEi4KBmNsYWltcxgGIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEhQKDHJlbWFpbmluZ19tcxgHIAEoDRIPCgdhdF9yaXNrGAggASgIEg0KBWVuZGVkGAkgASgIEhUKDXJlbGVhc2VfY2F1c2UYCiABKAkSFgoOcmVsZWFzZV9yZWFzb24YCyABKAkSFAoMcmV2b2tlX2luX21zGAwgASgNImsKA1JvdxI2CgVjZWxscxgBIAMoCzInLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdy5DZWxsc0VudHJ5GiwKCkNlbGxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKTAQoFRXZlbnQSMAoEa2luZBgBIAEoDjIiLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50S2luZBIOCgZoYW5kbGUYAiABKAkSDAoEbG9zdBgDIAEoCRIPCgdjb21tYW5kGAQgASgEEikKA3JvdxgFIAEoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdyJJCgZEcml2ZXISCwoDc2RrGAEgASgJEg8KB3ZlcnNpb24YAiABKAkSDwoHZmxhdm9ycxgDIAMoCRIQCghmZWF0dXJlcxgEIAMoCSqqAQoITG9va0tpbmQSGQoVTE9PS19LSU5EX1VOU1BFQ0lGSUVEEAASEgoOTE9PS19LSU5EX0xPQ0sQARITCg9MT09LX0tJTkRfTE9DS1MQAhIWChJMT09LX0tJTkRfU0VTU0lPTlMQAxIVChFMT09LX0tJTkRfRVhQTEFJThAEEhQKEExPT0tfS0lORF9MRUFERVIQBRIVChFMT09LX0tJTkRfU0VTU0lPThAGKlUKCVdhdGNoS2luZBIaChZXQVRDSF9LSU5EX1VOU1BFQ0lGSUVEEAASFAoQV0FUQ0hfS0lORF9MT0NLUxABEhYKEldBVENIX0tJTkRfTEVBREVSUxACKrUBCglFdmVudEtpbmQSGgoWRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhMKD0VWRU5UX0tJTkRfTE9TVBABEhYKEkVWRU5UX0tJTkRfQVRfUklTSxACEhQKEEVWRU5UX0tJTkRfRU5ERUQQAxISCg5FVkVOVF9LSU5EX1JPVxAEEhMKD0VWRU5UX0tJTkRfU1RFUBAFEiAKHEVWRU5UX0tJTkRfUkVMRUFTRV9SRVFVRVNURUQQBkJVWlNnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvY29uZm9ybWFuY2UvdjE7Y29uZm9ybWFuY2V2MWIGcHJvdG8z");
+  fileDesc("CiRob2xkZmFzdC9jb25mb3JtYW5jZS92MS9kcml2ZXIucHJvdG8SF2hvbGRmYXN0LmNvbmZvcm1hbmNlLnYxIq8HCgdDb21tYW5kEgoKAmlkGAEgASgEEgwKBGxpbmUYAiABKAkSLwoFaGVsbG8YAyABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IZWxsb0gAEi0KBG9wZW4YBCABKAsyHS5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5PcGVuSAASLwoFY2xvc2UYBSABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5DbG9zZUgAEjMKB2FjcXVpcmUYBiABKAsyIC5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5BY3F1aXJlSAASMwoHcmVsZWFzZRgHIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbGVhc2VIABIvCgVyZW5ldxgIIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJlbmV3SAASMwoHY29udmVydBgJIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNvbnZlcnRIABIvCgVjaGVjaxgKIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNoZWNrSAASMQoGY2FuY2VsGAsgASgLMh8uaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuQ2FuY2VsSAASLQoEbG9vaxgMIAEoCzIdLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkxvb2tIABIvCgV3YXRjaBgNIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLldhdGNoSAASKwoDcnVuGA4gASgLMhwuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuUnVuSAASMwoHcHJvY2VlZBgPIAEoCzIgLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlByb2NlZWRIABIvCgVmZW5jZRgQIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkZlbmNlSAASLwoFZXh0cmEYESABKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5FeHRyYUgAEjEKBnJldm9rZRgSIAEoCzIfLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJldm9rZUgAEi0KBHdvcmsYEyABKAsyHS5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5Xb3JrSAASNQoIcHJvY2xhaW0YFCABKAsyIS5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5Qcm9jbGFpbUgAQggKBmFjdGlvbiIHCgVIZWxsbyLNAwoET3BlbhIOCgZjbGllbnQYASABKAkSDgoGZmxhdm9yGAIgASgJEhEKCWVuZHBvaW50cxgDIAMoCRIRCgluYW1lc3BhY2UYBCABKAkSEwoGdHRsX21zGAUgASgNSACIAQESHAoPY2FsbF90aW1lb3V0X21zGAYgASgNSAGIAQESHQoQc2FmZXR5X21hcmdpbl9tcxgHIAEoDUgCiAEBEhoKDWZvbGxvd19sZWFkZXIYCCABKAhIA4gBARIQCghtZXRhZGF0YRgJIAEoCRIRCglhdXRob3JpdHkYCiABKAkSEAoIaWRlbnRpdHkYCyABKAkSEgoKYXV0aF90b2tlbhgMIAEoCRIXCg9hdXRoX3Rva2VuX2ZpbGUYDSABKAkSGgoSYXV0aF9jYWxsYmFja19maWxlGA4gASgJEg8KB2NhX2ZpbGUYDyABKAkSEQoJY2VydF9maWxlGBAgASgJEhAKCGtleV9maWxlGBEgASgJEhUKDXRydXN0ZWRfaG9zdHMYEiADKAlCCQoHX3R0bF9tc0ISChBfY2FsbF90aW1lb3V0X21zQhMKEV9zYWZldHlfbWFyZ2luX21zQhAKDl9mb2xsb3dfbGVhZGVyIlAKBUNsb3NlEg4KBmNsaWVudBgBIAEoCRIXCgp0aW1lb3V0X21zGAIgASgNSACIAQESDwoHcmVsZWFzZRgDIAEoCEINCgtfdGltZW91dF9tcyI+CgZSZXZva2USDgoGY2xpZW50GAEgASgJEhIKCnNlc3Npb25faWQYAiABKAQSEAoIZ3JhbnRfaWQYAyABKAMiagoFQ2xhaW0SDAoEbmFtZRgBIAEoCRIMCgRtb2RlGAIgASgJEg8KB3Blcm1pdHMYAyABKA0SDAoEdGFrZRgEIAEoDRIQCghudW1iZXJlZBgFIAEoCBIUCgxwcmVmZXJfc2xvdHMYBiADKA0i9gQKB0FjcXVpcmUSDgoGY2xpZW50GAEgASgJEg4KBmhhbmRsZRgCIAEoCRIuCgZjbGFpbXMYAyADKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5DbGFpbRILCgN0cnkYBCABKAgSFAoHd2FpdF9tcxgFIAEoDUgAiAEBEhgKC2RlYWRsaW5lX21zGAYgASgNSAGIAQESFQoIcHJpb3JpdHkYByABKBFIAogBARIVCghsZWFzZV9tcxgIIAEoDUgDiAEBEhgKC21heF9ob2xkX21zGAkgASgNSASIAQESGgoNbG9ja19kZWxheV9tcxgKIAEoDUgFiAEBEhUKDXJlbGVhc2Vfb3duZXIYCyABKAgSEgoKYmFja2dyb3VuZBgMIAEoCBIQCghtZXRhZGF0YRgNIAEoCRIQCghjYW1wYWlnbhgOIAEoCBIOCgZwYXJlbnQYDyABKAkSDQoFb3duZXIYECABKAkSGAoLbWluX2hvbGRfbXMYESABKA1IBogBARIZChFub3RpZnlfY29udGVudGlvbhgSIAEoCBILCgNqb2IYEyABKAkSMAoIZGVjbGFyZWQYFCADKAsyHi5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5DbGFpbRIOCgZpbnNpZGUYFSABKAkSEQoJcmVlbnRyYW50GBYgASgIEg0KBWl0ZW1zGBcgAygJQgoKCF93YWl0X21zQg4KDF9kZWFkbGluZV9tc0ILCglfcHJpb3JpdHlCCwoJX2xlYXNlX21zQg4KDF9tYXhfaG9sZF9tc0IQCg5fbG9ja19kZWxheV9tc0IOCgxfbWluX2hvbGRfbXMiUwoHUmVsZWFzZRIOCgZoYW5kbGUYASABKAkSDgoGcmVzaWduGAIgASgIEhgKC2RlYWRsaW5lX21zGAMgASgNSACIAQFCDgoMX2RlYWRsaW5lX21zImUKBVJlbmV3Eg4KBmhhbmRsZRgBIAEoCRIVCghsZWFzZV9tcxgCIAEoDUgAiAEBEhgKC21pbl9ob2xkX21zGAMgASgNSAGIAQFCCwoJX2xlYXNlX21zQg4KDF9taW5faG9sZF9tcyJ7CgdDb252ZXJ0Eg4KBmhhbmRsZRgBIAEoCRIMCgRuYW1lGAIgASgJEgwKBG1vZGUYAyABKAkSFAoHd2FpdF9tcxgEIAEoDUgAiAEBEhUKCHByaW9yaXR5GAUgASgRSAGIAQFCCgoIX3dhaXRfbXNCCwoJX3ByaW9yaXR5IhcKBUNoZWNrEg4KBmhhbmRsZRgBIAEoCSIZCgZDYW5jZWwSDwoHY29tbWFuZBgBIAEoBCKKAQoETG9vaxIOCgZjbGllbnQYASABKAkSLwoEa2luZBgCIAEoDjIhLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkxvb2tLaW5kEgwKBG5hbWUYAyABKAkSDQoFc3RhbGUYBCABKAgSFgoJcGFnZV9zaXplGAUgASgNSACIAQFCDAoKX3BhZ2Vfc2l6ZSJnCgVXYXRjaBIOCgZjbGllbnQYASABKAkSMAoEa2luZBgCIAEoDjIiLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLldhdGNoS2luZBIMCgRuYW1lGAMgASgJEg4KBmN1cnNvchgEIAEoCSJFCgNSdW4SDgoGY2xpZW50GAEgASgJEi4KBmNsYWltcxgCIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltIigKB1Byb2NlZWQSDwoHY29tbWFuZBgBIAEoBBIMCgRmYWlsGAIgASgIIpwBCgRXb3JrEg4KBmNsaWVudBgBIAEoCRIvCgRraW5kGAIgASgOMiEuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuV29ya0tpbmQSDAoEbmFtZRgDIAEoCRINCgV2YWx1ZRgEIAEoCRISCgpwYXJ0aXRpb25zGAUgASgNEhEKCWxpbmdlcl9tcxgGIAEoDRIPCgdyZWVudGVyGAcgASgJIjoKCFByb2NsYWltEg4KBmhhbmRsZRgBIAEoCRIPCgdjb21tYW5kGAIgASgEEg0KBXZhbHVlGAMgASgJIjYKBUZlbmNlEhAKCHJlc291cmNlGAEgASgJEg0KBXRva2VuGAIgASgDEgwKBHJlYWQYAyABKAgiNQoFRXh0cmESDAoEbmFtZRgBIAEoCRIOCgZjbGllbnQYAiABKAkSDgoGaGFuZGxlGAMgASgJInYKBlJlcG9ydBIxCgZyZXN1bHQYASABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5SZXN1bHRIABIvCgVldmVudBgCIAEoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkV2ZW50SABCCAoGcmVwb3J0Io0CCgZSZXN1bHQSDwoHY29tbWFuZBgBIAEoBBIOCgZyZWFzb24YAiABKAkSDwoHbWVzc2FnZRgDIAEoCRIxCgdmYWlsdXJlGAQgASgLMiAuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuRmFpbHVyZRIvCgZoYW5kbGUYBSABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5IYW5kbGUSKgoEcm93cxgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIQCghhdHRlbXB0cxgHIAEoDRIvCgZkcml2ZXIYCCABKAsyHy5ob2xkZmFzdC5jb25mb3JtYW5jZS52MS5Ecml2ZXIi0QEKB0ZhaWx1cmUSDQoFZmllbGQYASABKAkSDQoFbGltaXQYAiABKAkSDAoEbG9zdBgDIAEoCRIQCghwb3NpdGlvbhgEIAEoDRIuCghibG9ja2VycxgFIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxIrCgVjeWNsZRgGIAMoCzIcLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLlJvdxITCgt1bmF2YWlsYWJsZRgHIAEoCBIWCg5yZXRyeV9hZnRlcl9tcxgIIAEoDSKhAgoGSGFuZGxlEgwKBGhlbGQYASABKAgSDAoEbG9zdBgCIAEoCRINCgV0b2tlbhgDIAEoAxIQCghncmFudF9pZBgEIAEoAxISCgpzZXNzaW9uX2lkGAUgASgEEi4KBmNsYWltcxgGIAMoCzIeLmhvbGRmYXN0LmNvbmZvcm1hbmNlLnYxLkNsYWltEhQKDHJlbWFpbmluZ19tcxgHIAEoDRIPCgdhdF9yaXNrGAggASgIEg0KBWVuZGVkGAkgASgIEhUKDXJlbGVhc2VfY2F1c2UYCiABKAkSFgoOcmVsZWFzZV9yZWFzb24YCyABKAkSFAoMcmV2b2tlX2luX21zGAwgASgNEg0KBXNsb3RzGA0gAygNEgwKBGl0ZW0YDiABKAkiawoDUm93EjYKBWNlbGxzGAEgAygLMicuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuUm93LkNlbGxzRW50cnkaLAoKQ2VsbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIpMBCgVFdmVudBIwCgRraW5kGAEgASgOMiIuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuRXZlbnRLaW5kEg4KBmhhbmRsZRgCIAEoCRIMCgRsb3N0GAMgASgJEg8KB2NvbW1hbmQYBCABKAQSKQoDcm93GAUgASgLMhwuaG9sZGZhc3QuY29uZm9ybWFuY2UudjEuUm93IkkKBkRyaXZlchILCgNzZGsYASABKAkSDwoHdmVyc2lvbhgCIAEoCRIPCgdmbGF2b3JzGAMgAygJEhAKCGZlYXR1cmVzGAQgAygJKsQBCghMb29rS2luZBIZChVMT09LX0tJTkRfVU5TUEVDSUZJRUQQABISCg5MT09LX0tJTkRfTE9DSxABEhMKD0xPT0tfS0lORF9MT0NLUxACEhYKEkxPT0tfS0lORF9TRVNTSU9OUxADEhUKEUxPT0tfS0lORF9FWFBMQUlOEAQSFAoQTE9PS19LSU5EX0xFQURFUhAFEhUKEUxPT0tfS0lORF9TRVNTSU9OEAYSGAoUTE9PS19LSU5EX0NBTkRJREFURVMQBypVCglXYXRjaEtpbmQSGgoWV0FUQ0hfS0lORF9VTlNQRUNJRklFRBAAEhQKEFdBVENIX0tJTkRfTE9DS1MQARIWChJXQVRDSF9LSU5EX0xFQURFUlMQAipjCghXb3JrS2luZBIZChVXT1JLX0tJTkRfVU5TUEVDSUZJRUQQABITCg9XT1JLX0tJTkRfR1JPVVAQARISCg5XT1JLX0tJTkRfTEVBRBACEhMKD1dPUktfS0lORF9VTkRFUhADKrUBCglFdmVudEtpbmQSGgoWRVZFTlRfS0lORF9VTlNQRUNJRklFRBAAEhMKD0VWRU5UX0tJTkRfTE9TVBABEhYKEkVWRU5UX0tJTkRfQVRfUklTSxACEhQKEEVWRU5UX0tJTkRfRU5ERUQQAxISCg5FVkVOVF9LSU5EX1JPVxAEEhMKD0VWRU5UX0tJTkRfU1RFUBAFEiAKHEVWRU5UX0tJTkRfUkVMRUFTRV9SRVFVRVNURUQQBkJVWlNnaXRodWIuY29tL2hvbGRmYXN0LWRldi9ob2xkZmFzdC9wcm90by9nZW4vZ28vaG9sZGZhc3QvY29uZm9ybWFuY2UvdjE7Y29uZm9ybWFuY2V2MWIGcHJvdG8z");
 
 /**
  * Command instructs the driver to make one SDK call. The runner may send further commands before
@@ -142,7 +142,7 @@ export type Command = Message<"holdfast.conformance.v1.Command"> & {
     case: "run";
   } | {
     /**
-     * Resumes a paused Run command.
+     * Resumes a paused Run command, or finishes the functions of a Work command.
      *
      * @generated from field: holdfast.conformance.v1.Proceed proceed = 15;
      */
@@ -172,6 +172,22 @@ export type Command = Message<"holdfast.conformance.v1.Command"> & {
      */
     value: Revoke;
     case: "revoke";
+  } | {
+    /**
+     * Calls a helper that runs functions while it holds locks.
+     *
+     * @generated from field: holdfast.conformance.v1.Work work = 19;
+     */
+    value: Work;
+    case: "work";
+  } | {
+    /**
+     * Changes the value that a leader publishes.
+     *
+     * @generated from field: holdfast.conformance.v1.Proclaim proclaim = 20;
+     */
+    value: Proclaim;
+    case: "proclaim";
   } | { case: undefined; value?: undefined };
 };
 
@@ -448,6 +464,20 @@ export type Claim = Message<"holdfast.conformance.v1.Claim"> & {
    * @generated from field: uint32 take = 4;
    */
   take: number;
+
+  /**
+   * If true, asks for numbered permits. Set only in requests. Requires the `pool` feature.
+   *
+   * @generated from field: bool numbered = 5;
+   */
+  numbered: boolean;
+
+  /**
+   * Slots that a numbered claim prefers. Set only in requests.
+   *
+   * @generated from field: repeated uint32 prefer_slots = 6;
+   */
+  preferSlots: number[];
 };
 
 /**
@@ -621,6 +651,14 @@ export type Acquire = Message<"holdfast.conformance.v1.Acquire"> & {
    * @generated from field: bool reentrant = 22;
    */
   reentrant: boolean;
+
+  /**
+   * If not empty, acquires one of these items from the pool that the only claim names. The driver
+   * creates one pool for each client and name, on first use. Requires the `pool` feature.
+   *
+   * @generated from field: repeated string items = 23;
+   */
+  items: string[];
 };
 
 /**
@@ -774,7 +812,7 @@ export const CheckSchema: GenMessage<Check> = /*@__PURE__*/
   messageDesc(file_holdfast_conformance_v1_driver, 10);
 
 /**
- * Cancel cancels a blocked command with the language's own mechanism, or ends a Watch.
+ * Cancel cancels a blocked command with the language's own mechanism, or ends a Watch or Work.
  *
  * @generated from message holdfast.conformance.v1.Cancel
  */
@@ -917,17 +955,25 @@ export const RunSchema: GenMessage<Run> = /*@__PURE__*/
   messageDesc(file_holdfast_conformance_v1_driver, 14);
 
 /**
- * Proceed resumes a Run command that has emitted STEP.
+ * Proceed resumes a Run command that has emitted STEP, or makes the functions of a Work command finish.
  *
  * @generated from message holdfast.conformance.v1.Proceed
  */
 export type Proceed = Message<"holdfast.conformance.v1.Proceed"> & {
   /**
-   * ID of the Run command.
+   * ID of the Run or Work command.
    *
    * @generated from field: uint64 command = 1;
    */
   command: bigint;
+
+  /**
+   * If true, the functions of the Work command fail with an error of the driver's own, which it
+   * reports with the reason FAILED. Otherwise they return normally.
+   *
+   * @generated from field: bool fail = 2;
+   */
+  fail: boolean;
 };
 
 /**
@@ -936,6 +982,107 @@ export type Proceed = Message<"holdfast.conformance.v1.Proceed"> & {
  */
 export const ProceedSchema: GenMessage<Proceed> = /*@__PURE__*/
   messageDesc(file_holdfast_conformance_v1_driver, 15);
+
+/**
+ * Work calls a helper with a function that reports its start and its end as ROW events; see
+ * PROTOCOL.md. The driver sends the command's result when the helper returns.
+ *
+ * @generated from message holdfast.conformance.v1.Work
+ */
+export type Work = Message<"holdfast.conformance.v1.Work"> & {
+  /**
+   * Name of the client to use.
+   *
+   * @generated from field: string client = 1;
+   */
+  client: string;
+
+  /**
+   * Helper to call.
+   *
+   * @generated from field: holdfast.conformance.v1.WorkKind kind = 2;
+   */
+  kind: WorkKind;
+
+  /**
+   * Name of the group or election, or a grant reference as text, depending on `kind`.
+   *
+   * @generated from field: string name = 3;
+   */
+  name: string;
+
+  /**
+   * Text of the member, or value of the candidate.
+   *
+   * @generated from field: string value = 4;
+   */
+  value: string;
+
+  /**
+   * Number of partitions of the group.
+   *
+   * @generated from field: uint32 partitions = 5;
+   */
+  partitions: number;
+
+  /**
+   * Milliseconds for which the function keeps running after its cancellation signal.
+   *
+   * @generated from field: uint32 linger_ms = 6;
+   */
+  lingerMs: number;
+
+  /**
+   * If not empty, the name of an exclusive reentrant lock that the function try-acquires and
+   * releases before it reports its start.
+   *
+   * @generated from field: string reenter = 7;
+   */
+  reenter: string;
+};
+
+/**
+ * Describes the message holdfast.conformance.v1.Work.
+ * Use `create(WorkSchema)` to create a new message.
+ */
+export const WorkSchema: GenMessage<Work> = /*@__PURE__*/
+  messageDesc(file_holdfast_conformance_v1_driver, 16);
+
+/**
+ * Proclaim changes a leader's value. It uses the election object of `handle` or of `command`.
+ * Requires the `election` feature.
+ *
+ * @generated from message holdfast.conformance.v1.Proclaim
+ */
+export type Proclaim = Message<"holdfast.conformance.v1.Proclaim"> & {
+  /**
+   * Name of a handle that a campaign produced, and that may have ended. Empty if `command` is set.
+   *
+   * @generated from field: string handle = 1;
+   */
+  handle: string;
+
+  /**
+   * ID of a Work command of the kind LEAD, which need not be leading.
+   *
+   * @generated from field: uint64 command = 2;
+   */
+  command: bigint;
+
+  /**
+   * New value.
+   *
+   * @generated from field: string value = 3;
+   */
+  value: string;
+};
+
+/**
+ * Describes the message holdfast.conformance.v1.Proclaim.
+ * Use `create(ProclaimSchema)` to create a new message.
+ */
+export const ProclaimSchema: GenMessage<Proclaim> = /*@__PURE__*/
+  messageDesc(file_holdfast_conformance_v1_driver, 17);
 
 /**
  * Fence checks a token with the SDK's in-memory fencing helper (HF-6.4). A rejected token is
@@ -971,7 +1118,7 @@ export type Fence = Message<"holdfast.conformance.v1.Fence"> & {
  * Use `create(FenceSchema)` to create a new message.
  */
 export const FenceSchema: GenMessage<Fence> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 16);
+  messageDesc(file_holdfast_conformance_v1_driver, 18);
 
 /**
  * Extra performs a language-specific action, such as a fork. PROTOCOL.md lists the actions.
@@ -1006,7 +1153,7 @@ export type Extra = Message<"holdfast.conformance.v1.Extra"> & {
  * Use `create(ExtraSchema)` to create a new message.
  */
 export const ExtraSchema: GenMessage<Extra> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 17);
+  messageDesc(file_holdfast_conformance_v1_driver, 19);
 
 /**
  * Report is a message from the driver to the runner.
@@ -1043,7 +1190,7 @@ export type Report = Message<"holdfast.conformance.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 18);
+  messageDesc(file_holdfast_conformance_v1_driver, 20);
 
 /**
  * Result reports the completion of a command.
@@ -1115,7 +1262,7 @@ export type Result = Message<"holdfast.conformance.v1.Result"> & {
  * Use `create(ResultSchema)` to create a new message.
  */
 export const ResultSchema: GenMessage<Result> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 19);
+  messageDesc(file_holdfast_conformance_v1_driver, 21);
 
 /**
  * Failure contains the structured details of an SDK error.
@@ -1185,7 +1332,7 @@ export type Failure = Message<"holdfast.conformance.v1.Failure"> & {
  * Use `create(FailureSchema)` to create a new message.
  */
 export const FailureSchema: GenMessage<Failure> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 20);
+  messageDesc(file_holdfast_conformance_v1_driver, 22);
 
 /**
  * Handle is the state of a lock handle as reported by the SDK.
@@ -1277,6 +1424,20 @@ export type Handle = Message<"holdfast.conformance.v1.Handle"> & {
    * @generated from field: uint32 revoke_in_ms = 12;
    */
   revokeInMs: number;
+
+  /**
+   * Slots of the handle's numbered permits, in ascending order.
+   *
+   * @generated from field: repeated uint32 slots = 13;
+   */
+  slots: number[];
+
+  /**
+   * Item that a pool gave with the handle.
+   *
+   * @generated from field: string item = 14;
+   */
+  item: string;
 };
 
 /**
@@ -1284,7 +1445,7 @@ export type Handle = Message<"holdfast.conformance.v1.Handle"> & {
  * Use `create(HandleSchema)` to create a new message.
  */
 export const HandleSchema: GenMessage<Handle> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 21);
+  messageDesc(file_holdfast_conformance_v1_driver, 23);
 
 /**
  * Row is one record returned by a read or a stream.
@@ -1305,7 +1466,7 @@ export type Row = Message<"holdfast.conformance.v1.Row"> & {
  * Use `create(RowSchema)` to create a new message.
  */
 export const RowSchema: GenMessage<Row> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 22);
+  messageDesc(file_holdfast_conformance_v1_driver, 24);
 
 /**
  * Event is an asynchronous notification from the driver.
@@ -1342,7 +1503,7 @@ export type Event = Message<"holdfast.conformance.v1.Event"> & {
   command: bigint;
 
   /**
-   * For ROW, the item that the watch received.
+   * For ROW, the item that the watch received, or the function's report.
    *
    * @generated from field: holdfast.conformance.v1.Row row = 5;
    */
@@ -1354,7 +1515,7 @@ export type Event = Message<"holdfast.conformance.v1.Event"> & {
  * Use `create(EventSchema)` to create a new message.
  */
 export const EventSchema: GenMessage<Event> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 23);
+  messageDesc(file_holdfast_conformance_v1_driver, 25);
 
 /**
  * Driver describes the driver and the SDK that it wraps.
@@ -1397,7 +1558,7 @@ export type Driver = Message<"holdfast.conformance.v1.Driver"> & {
  * Use `create(DriverSchema)` to create a new message.
  */
 export const DriverSchema: GenMessage<Driver> = /*@__PURE__*/
-  messageDesc(file_holdfast_conformance_v1_driver, 24);
+  messageDesc(file_holdfast_conformance_v1_driver, 26);
 
 /**
  * LookKind selects the read that a Look command performs.
@@ -1453,6 +1614,13 @@ export enum LookKind {
    * @generated from enum value: LOOK_KIND_SESSION = 6;
    */
   SESSION = 6,
+
+  /**
+   * Lists the waiting candidates of an election. Requires the `election` feature.
+   *
+   * @generated from enum value: LOOK_KIND_CANDIDATES = 7;
+   */
+  CANDIDATES = 7,
 }
 
 /**
@@ -1496,6 +1664,47 @@ export const WatchKindSchema: GenEnum<WatchKind> = /*@__PURE__*/
   enumDesc(file_holdfast_conformance_v1_driver, 1);
 
 /**
+ * WorkKind selects the helper that a Work command calls.
+ *
+ * @generated from enum holdfast.conformance.v1.WorkKind
+ */
+export enum WorkKind {
+  /**
+   * Default value. Never sent.
+   *
+   * @generated from enum value: WORK_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * Runs a member of a partition group. Requires the `group` feature.
+   *
+   * @generated from enum value: WORK_KIND_GROUP = 1;
+   */
+  GROUP = 1,
+
+  /**
+   * Leads an election, and campaigns again after a loss. Requires the `election` feature.
+   *
+   * @generated from enum value: WORK_KIND_LEAD = 2;
+   */
+  LEAD = 2,
+
+  /**
+   * Works under a grant that another client acquired. Requires the `under` feature.
+   *
+   * @generated from enum value: WORK_KIND_UNDER = 3;
+   */
+  UNDER = 3,
+}
+
+/**
+ * Describes the enum holdfast.conformance.v1.WorkKind.
+ */
+export const WorkKindSchema: GenEnum<WorkKind> = /*@__PURE__*/
+  enumDesc(file_holdfast_conformance_v1_driver, 2);
+
+/**
  * EventKind is the type of an `Event`.
  *
  * @generated from enum holdfast.conformance.v1.EventKind
@@ -1530,7 +1739,7 @@ export enum EventKind {
   ENDED = 3,
 
   /**
-   * A Watch command received an item, which is in `row`.
+   * A Watch command received an item, or a function of a Work command started or stopped.
    *
    * @generated from enum value: EVENT_KIND_ROW = 4;
    */
@@ -1555,5 +1764,5 @@ export enum EventKind {
  * Describes the enum holdfast.conformance.v1.EventKind.
  */
 export const EventKindSchema: GenEnum<EventKind> = /*@__PURE__*/
-  enumDesc(file_holdfast_conformance_v1_driver, 2);
+  enumDesc(file_holdfast_conformance_v1_driver, 3);
 
