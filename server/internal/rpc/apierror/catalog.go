@@ -36,6 +36,7 @@ const (
 	LockOrderViolated   = v1.ErrorReason_ERROR_REASON_LOCK_ORDER_VIOLATED
 	DeclarationViolated = v1.ErrorReason_ERROR_REASON_DECLARATION_VIOLATED
 	SelfDeadlock        = v1.ErrorReason_ERROR_REASON_SELF_DEADLOCK
+	ParentLost          = v1.ErrorReason_ERROR_REASON_PARENT_LOST
 
 	WrongCluster         = v1.ErrorReason_ERROR_REASON_WRONG_CLUSTER
 	NamespaceUnavailable = v1.ErrorReason_ERROR_REASON_NAMESPACE_UNAVAILABLE
@@ -105,6 +106,11 @@ var catalog = map[v1.ErrorReason]catalogEntry{
 		code:   connect.CodeFailedPrecondition,
 		format: "the request would wait for the enclosing lock on %s (grant %d)",
 		hint:   "list the grant as a parent to enter it, or leave it out to wait for it",
+	},
+	ParentLost: {
+		code:   connect.CodeFailedPrecondition,
+		format: "parent grant %d is no longer held",
+		hint:   "another client may have held the lock since; start the job again from its first step",
 	},
 	NotLeader: {
 		code:   connect.CodeUnavailable,

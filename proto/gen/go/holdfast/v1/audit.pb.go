@@ -278,7 +278,9 @@ type AuditLock struct {
 	// Lock mode, if there is one: `IS`, `IX`, `S`, `SIX` or `X`.
 	Mode string `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`
 	// Number of permits, if the lock is a semaphore (HF-27.1).
-	Take          uint32 `protobuf:"varint,3,opt,name=take,proto3" json:"take,omitempty"`
+	Take uint32 `protobuf:"varint,3,opt,name=take,proto3" json:"take,omitempty"`
+	// Slots that a numbered claim holds or, in a request, prefers (HF-27.10).
+	Slots         []uint32 `protobuf:"varint,4,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,6 +334,13 @@ func (x *AuditLock) GetTake() uint32 {
 		return x.Take
 	}
 	return 0
+}
+
+func (x *AuditLock) GetSlots() []uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
 }
 
 // ListAuditRecordsRequest selects a page of records. A record must match every filter that is set,
@@ -651,11 +660,12 @@ const file_holdfast_v1_audit_proto_rawDesc = "" +
 	"\adetails\x18\x14 \x01(\v2\x17.google.protobuf.StructR\adetails\x12\x12\n" +
 	"\x04hash\x18\x15 \x01(\tR\x04hash\x12\x17\n" +
 	"\acopy_of\x18\x16 \x01(\x04R\x06copyOf\x12\x18\n" +
-	"\atargets\x18\x17 \x03(\tR\atargets\"G\n" +
+	"\atargets\x18\x17 \x03(\tR\atargets\"]\n" +
 	"\tAuditLock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x12\n" +
-	"\x04take\x18\x03 \x01(\rR\x04take\"\xff\x02\n" +
+	"\x04take\x18\x03 \x01(\rR\x04take\x12\x14\n" +
+	"\x05slots\x18\x04 \x03(\rR\x05slots\"\xff\x02\n" +
 	"\x17ListAuditRecordsRequest\x12\x1a\n" +
 	"\bcategory\x18\x01 \x01(\tR\bcategory\x12\x1c\n" +
 	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x16\n" +

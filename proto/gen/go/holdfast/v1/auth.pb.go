@@ -379,7 +379,11 @@ type LockPolicy struct {
 	Rank uint32 `protobuf:"varint,10,opt,name=rank,proto3" json:"rank,omitempty"`
 	// Treatment of a request that violates the lock order: `off`, `warn` or `enforce` (HF-29.2).
 	// Default: `warn`.
-	Ordering      string `protobuf:"bytes,11,opt,name=ordering,proto3" json:"ordering,omitempty"`
+	Ordering string `protobuf:"bytes,11,opt,name=ordering,proto3" json:"ordering,omitempty"`
+	// Number of permits of the semaphore whose name is `prefix`, up to 1,000,000. It takes effect at once,
+	// and overrides `permits` and the number in requests. It does not apply to descendants, and requires a
+	// namespace other than `*` (HF-27.11).
+	Resize        uint32 `protobuf:"varint,12,opt,name=resize,proto3" json:"resize,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -489,6 +493,13 @@ func (x *LockPolicy) GetOrdering() string {
 		return x.Ordering
 	}
 	return ""
+}
+
+func (x *LockPolicy) GetResize() uint32 {
+	if x != nil {
+		return x.Resize
+	}
+	return 0
 }
 
 // AuditRule selects locks whose operations are written to the audit log.
@@ -1719,7 +1730,7 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"maxWatches\x12\x1b\n" +
 	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x12\n" +
 	"\x04rate\x18\b \x01(\rR\x04rate\x12\x14\n" +
-	"\x05burst\x18\t \x01(\rR\x05burst\"\xbb\x03\n" +
+	"\x05burst\x18\t \x01(\rR\x05burst\"\xd3\x03\n" +
 	"\n" +
 	"LockPolicy\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
@@ -1735,7 +1746,8 @@ const file_holdfast_v1_auth_proto_rawDesc = "" +
 	"\apermits\x18\t \x01(\rR\apermits\x12\x12\n" +
 	"\x04rank\x18\n" +
 	" \x01(\rR\x04rank\x12\x1a\n" +
-	"\bordering\x18\v \x01(\tR\bordering\"A\n" +
+	"\bordering\x18\v \x01(\tR\bordering\x12\x16\n" +
+	"\x06resize\x18\f \x01(\rR\x06resize\"A\n" +
 	"\tAuditRule\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\"\x19\n" +

@@ -57,6 +57,7 @@ const (
 	ErrorReason_ERROR_REASON_CONVERSION_WAITING ErrorReason = 6
 	// The request's number of permits differs from that of the semaphore's current users or of the
 	// policy, or the request relies on a policy that sets no number or too small a number (HF-27.2).
+	// It also fails a request that no longer fits after an operator has resized the semaphore (HF-27.11).
 	// Code: failed_precondition.
 	// Retry: with the correct number of permits, or when the semaphore is no longer in use.
 	// Example: db/pool has 5 permits, but the request specifies 3.
@@ -89,6 +90,11 @@ const (
 	// Retry: no; list the grant as a parent to enter it, or leave it out to wait for it.
 	// Example: the request would wait for the enclosing lock on orders (grant 7).
 	ErrorReason_ERROR_REASON_SELF_DEADLOCK ErrorReason = 17
+	// A required parent of the request has ended, before the request arrived or while it waited (HF-5.6).
+	// Code: failed_precondition.
+	// Retry: no; another client may have held the lock since.
+	// Example: parent grant 17 is no longer held.
+	ErrorReason_ERROR_REASON_PARENT_LOST ErrorReason = 18
 	// The node is not the leader and could not forward the request, or catch up with the leader, in
 	// time. The request had no effect (HF-10.2).
 	// Code: unavailable.
@@ -191,6 +197,7 @@ var (
 		15: "ERROR_REASON_LOCK_ORDER_VIOLATED",
 		16: "ERROR_REASON_DECLARATION_VIOLATED",
 		17: "ERROR_REASON_SELF_DEADLOCK",
+		18: "ERROR_REASON_PARENT_LOST",
 		20: "ERROR_REASON_NOT_LEADER",
 		21: "ERROR_REASON_NO_QUORUM",
 		22: "ERROR_REASON_OUTCOME_UNKNOWN",
@@ -221,6 +228,7 @@ var (
 		"ERROR_REASON_LOCK_ORDER_VIOLATED":   15,
 		"ERROR_REASON_DECLARATION_VIOLATED":  16,
 		"ERROR_REASON_SELF_DEADLOCK":         17,
+		"ERROR_REASON_PARENT_LOST":           18,
 		"ERROR_REASON_NOT_LEADER":            20,
 		"ERROR_REASON_NO_QUORUM":             21,
 		"ERROR_REASON_OUTCOME_UNKNOWN":       22,
@@ -516,7 +524,7 @@ const file_holdfast_v1_errors_proto_rawDesc = "" +
 	"generation\x18\x04 \x01(\x04R\n" +
 	"generation\x12\x1c\n" +
 	"\tendpoints\x18\x05 \x03(\tR\tendpoints\x12\x14\n" +
-	"\x05epoch\x18\x06 \x01(\rR\x05epoch*\xa9\a\n" +
+	"\x05epoch\x18\x06 \x01(\rR\x05epoch*\xc7\a\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n" +
 	"\x1cERROR_REASON_SESSION_EXPIRED\x10\x01\x12\x1b\n" +
@@ -530,7 +538,8 @@ const file_holdfast_v1_errors_proto_rawDesc = "" +
 	"\x1eERROR_REASON_SESSION_NOT_FOUND\x10\v\x12$\n" +
 	" ERROR_REASON_LOCK_ORDER_VIOLATED\x10\x0f\x12%\n" +
 	"!ERROR_REASON_DECLARATION_VIOLATED\x10\x10\x12\x1e\n" +
-	"\x1aERROR_REASON_SELF_DEADLOCK\x10\x11\x12\x1b\n" +
+	"\x1aERROR_REASON_SELF_DEADLOCK\x10\x11\x12\x1c\n" +
+	"\x18ERROR_REASON_PARENT_LOST\x10\x12\x12\x1b\n" +
 	"\x17ERROR_REASON_NOT_LEADER\x10\x14\x12\x1a\n" +
 	"\x16ERROR_REASON_NO_QUORUM\x10\x15\x12 \n" +
 	"\x1cERROR_REASON_OUTCOME_UNKNOWN\x10\x16\x12\x1e\n" +

@@ -44,7 +44,7 @@ const (
 	LockEventKind_LOCK_EVENT_KIND_REVOKED LockEventKind = 6
 	// A request left the queue without being granted; `outcome` has the cause.
 	LockEventKind_LOCK_EVENT_KIND_CANCELLED LockEventKind = 7
-	// A claim of a grant was changed or dropped.
+	// A claim of a grant was changed or dropped, or its metadata was replaced.
 	LockEventKind_LOCK_EVENT_KIND_CONVERTED LockEventKind = 8
 	// A deadlock was resolved. The event identifies the victim.
 	LockEventKind_LOCK_EVENT_KIND_DEADLOCK LockEventKind = 9
@@ -576,6 +576,10 @@ type AcquireRequest struct {
 	Permits uint32 `protobuf:"varint,30,opt,name=permits,proto3" json:"permits,omitempty"`
 	// Number of permits of `name` to take; see `Claim.take`. Must be unset when `claims` is used.
 	Take uint32 `protobuf:"varint,31,opt,name=take,proto3" json:"take,omitempty"`
+	// Whether the permits of `name` are numbered; see `Claim.numbered`. Must be unset when `claims` is used.
+	Numbered bool `protobuf:"varint,32,opt,name=numbered,proto3" json:"numbered,omitempty"`
+	// Preferred slots of `name`; see `Claim.slots`. Must be unset when `claims` is used.
+	Slots []uint32 `protobuf:"varint,33,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	// Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
 	// Default: 0, which returns HELD or SUSPENDED if the request cannot be granted immediately.
 	Wait *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
@@ -623,7 +627,8 @@ type AcquireRequest struct {
 	Nonce string `protobuf:"bytes,18,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// Grants that this request enters, at most 256 (HF-5.4). The request does not wait for them, but
 	// still waits for every other holder, including other requests with the same parents. List their
-	// parents too. Grants that are no longer held are ignored.
+	// parents too. If one ends before the request is granted, the request fails with PARENT_LOST. A grant
+	// of the request's own session is ignored instead, if it is listed without `session_id` (HF-5.6).
 	Parents []*GrantRef `protobuf:"bytes,19,rep,name=parents,proto3" json:"parents,omitempty"`
 	// Minimum hold time, from 0 to 30 days. If the grant ends sooner, other than by a revocation, its
 	// claims stay taken until this long after it was made (HF-28.1). It may exceed `lease` and
@@ -703,6 +708,20 @@ func (x *AcquireRequest) GetTake() uint32 {
 		return x.Take
 	}
 	return 0
+}
+
+func (x *AcquireRequest) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
+}
+
+func (x *AcquireRequest) GetSlots() []uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
 }
 
 func (x *AcquireRequest) GetWait() *durationpb.Duration {
@@ -1619,7 +1638,9 @@ type RenewRequest struct {
 	// from now. The value is the index of the grant's latest renewal: `first_index` of that response if
 	// it is set, and otherwise `stamp.index`. After any later renewal the call changes nothing, so a
 	// delayed copy cannot undo an extension. It excludes `lease` and `min_hold` (HF-28.3).
-	ShortenAfter  uint64 `protobuf:"varint,8,opt,name=shorten_after,json=shortenAfter,proto3" json:"shorten_after,omitempty"`
+	ShortenAfter uint64 `protobuf:"varint,8,opt,name=shorten_after,json=shortenAfter,proto3" json:"shorten_after,omitempty"`
+	// New metadata of the grant, at most 4 KiB. It excludes `shorten_after` (HF-5.7). Default: unchanged.
+	Metadata      *string `protobuf:"bytes,9,opt,name=metadata,proto3,oneof" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1710,6 +1731,13 @@ func (x *RenewRequest) GetShortenAfter() uint64 {
 	return 0
 }
 
+func (x *RenewRequest) GetMetadata() string {
+	if x != nil && x.Metadata != nil {
+		return *x.Metadata
+	}
+	return ""
+}
+
 // RenewResponse reports the deadlines after a renewal.
 type RenewResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1721,7 +1749,9 @@ type RenewResponse struct {
 	FirstIndex uint64 `protobuf:"varint,3,opt,name=first_index,json=firstIndex,proto3" json:"first_index,omitempty"`
 	// Identity and epoch of the responding cluster. Unset within `Execute`; see
 	// `ExecuteResponse.cluster`.
-	Cluster       *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Cluster *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// True if the request had `metadata`. A server that ignores that field leaves this one false (HF-5.7).
+	MetadataSet   bool `protobuf:"varint,5,opt,name=metadata_set,json=metadataSet,proto3" json:"metadata_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1782,6 +1812,13 @@ func (x *RenewResponse) GetCluster() *ClusterRef {
 		return x.Cluster
 	}
 	return nil
+}
+
+func (x *RenewResponse) GetMetadataSet() bool {
+	if x != nil {
+		return x.MetadataSet
+	}
+	return false
 }
 
 // CancelRequest identifies the request to cancel. Cancellation is idempotent and has no request ID
@@ -2401,7 +2438,7 @@ type Holder struct {
 	Implied bool `protobuf:"varint,4,opt,name=implied,proto3" json:"implied,omitempty"`
 	// The grant, including its fencing token and deadlines.
 	Grant *Grant `protobuf:"bytes,5,opt,name=grant,proto3" json:"grant,omitempty"`
-	// Metadata from the acquire request.
+	// Metadata from the acquire request, or from the latest renewal that replaced it.
 	Metadata string `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// Cluster time elapsed since the grant was made.
 	Age *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
@@ -2706,6 +2743,8 @@ type Tombstone struct {
 	Mode Mode `protobuf:"varint,2,opt,name=mode,proto3,enum=holdfast.v1.Mode" json:"mode,omitempty"`
 	// Number of permits of this name that stay taken until the tombstone expires (HF-27.3).
 	Take uint32 `protobuf:"varint,20,opt,name=take,proto3" json:"take,omitempty"`
+	// Slots of a numbered claim that stay taken, in ascending order (HF-27.10).
+	Slots []uint32 `protobuf:"varint,21,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	// Time until the tombstone expires.
 	ExpiresIn *durationpb.Duration `protobuf:"bytes,3,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
 	// True if the tombstone lasts until the end of a minimum hold, and false for a lock delay.
@@ -2765,6 +2804,13 @@ func (x *Tombstone) GetTake() uint32 {
 		return x.Take
 	}
 	return 0
+}
+
+func (x *Tombstone) GetSlots() []uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
 }
 
 func (x *Tombstone) GetExpiresIn() *durationpb.Duration {
@@ -2886,8 +2932,10 @@ type WatchLocksResponse struct {
 	Cluster *ClusterRef `protobuf:"bytes,14,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
 	ParentGrantIds []int64 `protobuf:"varint,15,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For CONVERTED, true if the grant's metadata has changed instead of a claim (HF-5.7).
+	MetadataChanged bool `protobuf:"varint,16,opt,name=metadata_changed,json=metadataChanged,proto3" json:"metadata_changed,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WatchLocksResponse) Reset() {
@@ -3023,6 +3071,13 @@ func (x *WatchLocksResponse) GetParentGrantIds() []int64 {
 		return x.ParentGrantIds
 	}
 	return nil
+}
+
+func (x *WatchLocksResponse) GetMetadataChanged() bool {
+	if x != nil {
+		return x.MetadataChanged
+	}
+	return false
 }
 
 // ExplainWaitRequest identifies a queued request, either by `session_id` and `request_id` or by
@@ -3375,13 +3430,15 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\aconvert\x18\x04 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvert\x122\n" +
 	"\x05renew\x18\x05 \x01(\v2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n" +
 	"\x06cancel\x18\x06 \x01(\v2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\b\n" +
-	"\x06result\"\xec\a\n" +
+	"\x06result\"\x9e\b\n" +
 	"\x0eAcquireRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n" +
 	"\x06claims\x18\x03 \x03(\v2\x12.holdfast.v1.ClaimR\x06claims\x12\x18\n" +
 	"\apermits\x18\x1e \x01(\rR\apermits\x12\x12\n" +
-	"\x04take\x18\x1f \x01(\rR\x04take\x12-\n" +
+	"\x04take\x18\x1f \x01(\rR\x04take\x12\x1a\n" +
+	"\bnumbered\x18  \x01(\bR\bnumbered\x12\x14\n" +
+	"\x05slots\x18! \x03(\rR\x05slots\x12-\n" +
 	"\x04wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n" +
@@ -3481,7 +3538,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"firstIndex\x121\n" +
 	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xa7\x02\n" +
+	"retryAfter\"\xd5\x02\n" +
 	"\fRenewRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3492,13 +3549,16 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12/\n" +
 	"\x05lease\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x124\n" +
 	"\bmin_hold\x18\a \x01(\v2\x19.google.protobuf.DurationR\aminHold\x12#\n" +
-	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\"\xb7\x01\n" +
+	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\x12\x1f\n" +
+	"\bmetadata\x18\t \x01(\tH\x00R\bmetadata\x88\x01\x01B\v\n" +
+	"\t_metadata\"\xda\x01\n" +
 	"\rRenewResponse\x12(\n" +
 	"\x05grant\x18\x01 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
 	"\vfirst_index\x18\x03 \x01(\x04R\n" +
 	"firstIndex\x121\n" +
-	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"c\n" +
+	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12!\n" +
+	"\fmetadata_set\x18\x05 \x01(\bR\vmetadataSet\"c\n" +
 	"\rCancelRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3583,11 +3643,12 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bdeferred\x18( \x01(\bR\bdeferred\x12\x1c\n" +
 	"\tprincipal\x18\f \x01(\tR\tprincipal\x12)\n" +
 	"\x10session_metadata\x18\r \x01(\tR\x0fsessionMetadata\x12\x16\n" +
-	"\x06frozen\x18\x0e \x01(\bR\x06frozen\"\xd4\x01\n" +
+	"\x06frozen\x18\x0e \x01(\bR\x06frozen\"\xea\x01\n" +
 	"\tTombstone\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n" +
-	"\x04take\x18\x14 \x01(\rR\x04take\x128\n" +
+	"\x04take\x18\x14 \x01(\rR\x04take\x12\x14\n" +
+	"\x05slots\x18\x15 \x03(\rR\x05slots\x128\n" +
 	"\n" +
 	"expires_in\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\x12\x19\n" +
 	"\bmin_hold\x18\x04 \x01(\bR\aminHold\x12\x1c\n" +
@@ -3595,7 +3656,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x11WatchLocksRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\xb4\x04\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\xdf\x04\n" +
 	"\x12WatchLocksResponse\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n" +
 	"\x06claims\x18\x02 \x03(\v2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n" +
@@ -3614,7 +3675,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x05stamp\x18\f \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n" +
 	"\x06cursor\x18\r \x01(\tR\x06cursor\x121\n" +
 	"\acluster\x18\x0e \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12(\n" +
-	"\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds\"\x9a\x01\n" +
+	"\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds\x12)\n" +
+	"\x10metadata_changed\x18\x10 \x01(\bR\x0fmetadataChanged\"\x9a\x01\n" +
 	"\x12ExplainWaitRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3881,6 +3943,7 @@ func file_holdfast_v1_lock_proto_init() {
 		(*OperationResult_Cancel)(nil),
 	}
 	file_holdfast_v1_lock_proto_msgTypes[4].OneofWrappers = []any{}
+	file_holdfast_v1_lock_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -859,7 +859,9 @@ type EventsResponse struct {
 	// Identity and epoch of the cluster that produced this message.
 	Cluster *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
-	RetryAfter    *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	RetryAfter *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	// For OUTCOME, set if the request has failed with an error. The outcome is then REVOKED (HF-4.15).
+	Error         *Error `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -978,11 +980,18 @@ func (x *EventsResponse) GetRetryAfter() *durationpb.Duration {
 	return nil
 }
 
+func (x *EventsResponse) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
 var File_holdfast_v1_session_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\n" +
-	"\x19holdfast/v1/session.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto\"\x91\x01\n" +
+	"\x19holdfast/v1/session.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto\"\x91\x01\n" +
 	"\x12OpenSessionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1a\n" +
@@ -1040,7 +1049,7 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\rEventsRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\x93\x04\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xbd\x04\n" +
 	"\x0eEventsResponse\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -1056,7 +1065,8 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	" \x01(\tR\x06cursor\x121\n" +
 	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter*\xd9\x01\n" +
+	"retryAfter\x12(\n" +
+	"\x05error\x18\r \x01(\v2\x12.holdfast.v1.ErrorR\x05error*\xd9\x01\n" +
 	"\x10SessionEventKind\x12\"\n" +
 	"\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n" +
@@ -1106,6 +1116,7 @@ var file_holdfast_v1_session_proto_goTypes = []any{
 	(*Grant)(nil),                // 17: holdfast.v1.Grant
 	(EndReason)(0),               // 18: holdfast.v1.EndReason
 	(*Cycle)(nil),                // 19: holdfast.v1.Cycle
+	(*Error)(nil),                // 20: holdfast.v1.Error
 }
 var file_holdfast_v1_session_proto_depIdxs = []int32{
 	12, // 0: holdfast.v1.OpenSessionRequest.ttl:type_name -> google.protobuf.Duration
@@ -1133,21 +1144,22 @@ var file_holdfast_v1_session_proto_depIdxs = []int32{
 	14, // 22: holdfast.v1.EventsResponse.stamp:type_name -> holdfast.v1.Stamp
 	15, // 23: holdfast.v1.EventsResponse.cluster:type_name -> holdfast.v1.ClusterRef
 	12, // 24: holdfast.v1.EventsResponse.retry_after:type_name -> google.protobuf.Duration
-	1,  // 25: holdfast.v1.SessionService.OpenSession:input_type -> holdfast.v1.OpenSessionRequest
-	3,  // 26: holdfast.v1.SessionService.RenewSession:input_type -> holdfast.v1.RenewSessionRequest
-	5,  // 27: holdfast.v1.SessionService.CloseSession:input_type -> holdfast.v1.CloseSessionRequest
-	7,  // 28: holdfast.v1.SessionService.ListSessions:input_type -> holdfast.v1.ListSessionsRequest
-	10, // 29: holdfast.v1.SessionService.Events:input_type -> holdfast.v1.EventsRequest
-	2,  // 30: holdfast.v1.SessionService.OpenSession:output_type -> holdfast.v1.OpenSessionResponse
-	4,  // 31: holdfast.v1.SessionService.RenewSession:output_type -> holdfast.v1.RenewSessionResponse
-	6,  // 32: holdfast.v1.SessionService.CloseSession:output_type -> holdfast.v1.CloseSessionResponse
-	8,  // 33: holdfast.v1.SessionService.ListSessions:output_type -> holdfast.v1.ListSessionsResponse
-	11, // 34: holdfast.v1.SessionService.Events:output_type -> holdfast.v1.EventsResponse
-	30, // [30:35] is the sub-list for method output_type
-	25, // [25:30] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	20, // 25: holdfast.v1.EventsResponse.error:type_name -> holdfast.v1.Error
+	1,  // 26: holdfast.v1.SessionService.OpenSession:input_type -> holdfast.v1.OpenSessionRequest
+	3,  // 27: holdfast.v1.SessionService.RenewSession:input_type -> holdfast.v1.RenewSessionRequest
+	5,  // 28: holdfast.v1.SessionService.CloseSession:input_type -> holdfast.v1.CloseSessionRequest
+	7,  // 29: holdfast.v1.SessionService.ListSessions:input_type -> holdfast.v1.ListSessionsRequest
+	10, // 30: holdfast.v1.SessionService.Events:input_type -> holdfast.v1.EventsRequest
+	2,  // 31: holdfast.v1.SessionService.OpenSession:output_type -> holdfast.v1.OpenSessionResponse
+	4,  // 32: holdfast.v1.SessionService.RenewSession:output_type -> holdfast.v1.RenewSessionResponse
+	6,  // 33: holdfast.v1.SessionService.CloseSession:output_type -> holdfast.v1.CloseSessionResponse
+	8,  // 34: holdfast.v1.SessionService.ListSessions:output_type -> holdfast.v1.ListSessionsResponse
+	11, // 35: holdfast.v1.SessionService.Events:output_type -> holdfast.v1.EventsResponse
+	31, // [31:36] is the sub-list for method output_type
+	26, // [26:31] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_holdfast_v1_session_proto_init() }
@@ -1155,6 +1167,7 @@ func file_holdfast_v1_session_proto_init() {
 	if File_holdfast_v1_session_proto != nil {
 		return
 	}
+	file_holdfast_v1_errors_proto_init()
 	file_holdfast_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -171,7 +171,8 @@ const (
 	// The session ended while the request was queued.
 	Outcome_OUTCOME_SESSION_ENDED Outcome = 7
 	// An operator revoked the session while the request was queued. If there is no end reason, the
-	// session is still open, but a new policy does not allow the request (HF-15.3).
+	// session is still open, but a new policy does not allow the request (HF-15.3), or the request has
+	// failed with an error (HF-4.15).
 	Outcome_OUTCOME_REVOKED Outcome = 8
 	// The request could not be granted within its wait limit, although no other client is known to
 	// have the lock: the service holds it back because of a freeze, a move or a recovery (HF-4.14).
@@ -519,12 +520,19 @@ type Claim struct {
 	// Total number of permits of the semaphore with this name, from 1 to 1,000,000. Setting this field
 	// or `take` makes the claim a claim for permits (HF-27.1). All concurrent users of the name must
 	// agree on the number, or the request fails with PERMITS_MISMATCH. Default: the number that the
-	// policy sets for the name (HF-27.2). A response sets both fields or neither.
+	// policy sets for the name (HF-27.2). An operator can override it (HF-27.11). A response sets both
+	// fields or neither.
 	Permits uint32 `protobuf:"varint,3,opt,name=permits,proto3" json:"permits,omitempty"`
 	// Number of permits to take, from 1 to `permits`. Default: 1 if `permits` is set. A request with a
 	// claim for permits never re-enters a grant or inherits a token: it takes more permits. The claim
 	// can be dropped, but not converted to another mode (HF-27.4).
-	Take          uint32 `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
+	Take uint32 `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
+	// If true, the grant says in `slots` which permits it holds (HF-27.10). `take` must be at most 64.
+	// Declarations ignore this field and `slots`.
+	Numbered bool `protobuf:"varint,5,opt,name=numbered,proto3" json:"numbered,omitempty"`
+	// In a request, up to 64 preferred slots, best first. It requires `numbered`, and never causes a
+	// wait. In a grant, the `take` slots that it holds, in ascending order. Slots start at 0.
+	Slots         []uint32 `protobuf:"varint,6,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +593,20 @@ func (x *Claim) GetTake() uint32 {
 		return x.Take
 	}
 	return 0
+}
+
+func (x *Claim) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
+}
+
+func (x *Claim) GetSlots() []uint32 {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
 }
 
 // Stamp is the log position and cluster time at which a command was applied (HF-2.9).
@@ -1318,12 +1340,14 @@ var File_holdfast_v1_types_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\n" +
-	"\x17holdfast/v1/types.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\"p\n" +
+	"\x17holdfast/v1/types.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\"\xa2\x01\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n" +
 	"\apermits\x18\x03 \x01(\rR\apermits\x12\x12\n" +
-	"\x04take\x18\x04 \x01(\rR\x04take\"N\n" +
+	"\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n" +
+	"\bnumbered\x18\x05 \x01(\bR\bnumbered\x12\x14\n" +
+	"\x05slots\x18\x06 \x03(\rR\x05slots\"N\n" +
 	"\x05Stamp\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n" +

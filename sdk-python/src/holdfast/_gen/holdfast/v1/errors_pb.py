@@ -269,6 +269,7 @@ class ErrorReason(Enum):
         PERMITS_MISMATCH:
             The request's number of permits differs from that of the semaphore's current users or of the
             policy, or the request relies on a policy that sets no number or too small a number (HF-27.2).
+            It also fails a request that no longer fits after an operator has resized the semaphore (HF-27.11).
             Code: failed_precondition.
             Retry: with the correct number of permits, or when the semaphore is no longer in use.
             Example: db/pool has 5 permits, but the request specifies 3.
@@ -323,6 +324,15 @@ class ErrorReason(Enum):
 
             ```proto
             ERROR_REASON_SELF_DEADLOCK = 17
+            ```
+        PARENT_LOST:
+            A required parent of the request has ended, before the request arrived or while it waited (HF-5.6).
+            Code: failed_precondition.
+            Retry: no; another client may have held the lock since.
+            Example: parent grant 17 is no longer held.
+
+            ```proto
+            ERROR_REASON_PARENT_LOST = 18
             ```
         NOT_LEADER:
             The node is not the leader and could not forward the request, or catch up with the leader, in
@@ -487,6 +497,7 @@ class ErrorReason(Enum):
     LOCK_ORDER_VIOLATED = 15
     DECLARATION_VIOLATED = 16
     SELF_DEADLOCK = 17
+    PARENT_LOST = 18
     NOT_LEADER = 20
     NO_QUORUM = 21
     OUTCOME_UNKNOWN = 22
@@ -506,7 +517,7 @@ class ErrorReason(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x18holdfast/v1/errors.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\xef\x02\n\x05Error\x120\n\x06reason\x18\x01 \x01(\x0e2\x18.holdfast.v1.ErrorReasonR\x06reason\x12\x18\n\x07message\x18\x02 \x01(\tR\x07message\x12\x14\n\x05field\x18\x03 \x01(\tR\x05field\x12\x14\n\x05limit\x18\x04 \x01(\tR\x05limit\x12\x12\n\x04hint\x18\x05 \x01(\tR\x04hint\x12:\n\x0bretry_after\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter\x12\x16\n\x06leader\x18\x07 \x01(\tR\x06leader\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12.\n\x04home\x18\n \x01(\x0b2\x1a.holdfast.v1.NamespaceHomeR\x04home"\xba\x01\n\rNamespaceHome\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n\x07cluster\x18\x02 \x01(\tR\x07cluster\x12\x1d\n\ncluster_id\x18\x03 \x01(\tR\tclusterId\x12\x1e\n\ngeneration\x18\x04 \x01(\x04R\ngeneration\x12\x1c\n\tendpoints\x18\x05 \x03(\tR\tendpoints\x12\x14\n\x05epoch\x18\x06 \x01(\rR\x05epoch*\xa9\x07\n\x0bErrorReason\x12\x1c\n\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n\x1cERROR_REASON_SESSION_EXPIRED\x10\x01\x12\x1b\n\x17ERROR_REASON_NOT_HOLDER\x10\x02\x12\x1e\n\x1aERROR_REASON_STALE_REQUEST\x10\x03\x12"\n\x1eERROR_REASON_REQUEST_ID_REUSED\x10\x04\x12#\n\x1fERROR_REASON_CONVERSION_WAITING\x10\x06\x12!\n\x1dERROR_REASON_PERMITS_MISMATCH\x10\t\x12\x1a\n\x16ERROR_REASON_COMPACTED\x10\n\x12"\n\x1eERROR_REASON_SESSION_NOT_FOUND\x10\x0b\x12$\n ERROR_REASON_LOCK_ORDER_VIOLATED\x10\x0f\x12%\n!ERROR_REASON_DECLARATION_VIOLATED\x10\x10\x12\x1e\n\x1aERROR_REASON_SELF_DEADLOCK\x10\x11\x12\x1b\n\x17ERROR_REASON_NOT_LEADER\x10\x14\x12\x1a\n\x16ERROR_REASON_NO_QUORUM\x10\x15\x12 \n\x1cERROR_REASON_OUTCOME_UNKNOWN\x10\x16\x12\x1e\n\x1aERROR_REASON_SHUTTING_DOWN\x10\x17\x12\x1e\n\x1aERROR_REASON_WRONG_CLUSTER\x10\x18\x12&\n"ERROR_REASON_NAMESPACE_UNAVAILABLE\x10\x19\x12\x1b\n\x17ERROR_REASON_QUEUE_FULL\x10\x1e\x12\x1f\n\x1bERROR_REASON_QUOTA_EXCEEDED\x10\x1f\x12\x1d\n\x19ERROR_REASON_RATE_LIMITED\x10 \x12\x1d\n\x19ERROR_REASON_INVALID_NAME\x10(\x12\x1d\n\x19ERROR_REASON_INVALID_MODE\x10)\x12\x1c\n\x18ERROR_REASON_INVALID_TTL\x10*\x12!\n\x1dERROR_REASON_INVALID_ARGUMENT\x10+\x12"\n\x1eERROR_REASON_PERMISSION_DENIED\x102\x12 \n\x1cERROR_REASON_UNAUTHENTICATED\x103\x12\x19\n\x15ERROR_REASON_INTERNAL\x104"\x04\x08\x05\x10\x05BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x18holdfast/v1/errors.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\xef\x02\n\x05Error\x120\n\x06reason\x18\x01 \x01(\x0e2\x18.holdfast.v1.ErrorReasonR\x06reason\x12\x18\n\x07message\x18\x02 \x01(\tR\x07message\x12\x14\n\x05field\x18\x03 \x01(\tR\x05field\x12\x14\n\x05limit\x18\x04 \x01(\tR\x05limit\x12\x12\n\x04hint\x18\x05 \x01(\tR\x04hint\x12:\n\x0bretry_after\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter\x12\x16\n\x06leader\x18\x07 \x01(\tR\x06leader\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12.\n\x04home\x18\n \x01(\x0b2\x1a.holdfast.v1.NamespaceHomeR\x04home"\xba\x01\n\rNamespaceHome\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n\x07cluster\x18\x02 \x01(\tR\x07cluster\x12\x1d\n\ncluster_id\x18\x03 \x01(\tR\tclusterId\x12\x1e\n\ngeneration\x18\x04 \x01(\x04R\ngeneration\x12\x1c\n\tendpoints\x18\x05 \x03(\tR\tendpoints\x12\x14\n\x05epoch\x18\x06 \x01(\rR\x05epoch*\xc7\x07\n\x0bErrorReason\x12\x1c\n\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12 \n\x1cERROR_REASON_SESSION_EXPIRED\x10\x01\x12\x1b\n\x17ERROR_REASON_NOT_HOLDER\x10\x02\x12\x1e\n\x1aERROR_REASON_STALE_REQUEST\x10\x03\x12"\n\x1eERROR_REASON_REQUEST_ID_REUSED\x10\x04\x12#\n\x1fERROR_REASON_CONVERSION_WAITING\x10\x06\x12!\n\x1dERROR_REASON_PERMITS_MISMATCH\x10\t\x12\x1a\n\x16ERROR_REASON_COMPACTED\x10\n\x12"\n\x1eERROR_REASON_SESSION_NOT_FOUND\x10\x0b\x12$\n ERROR_REASON_LOCK_ORDER_VIOLATED\x10\x0f\x12%\n!ERROR_REASON_DECLARATION_VIOLATED\x10\x10\x12\x1e\n\x1aERROR_REASON_SELF_DEADLOCK\x10\x11\x12\x1c\n\x18ERROR_REASON_PARENT_LOST\x10\x12\x12\x1b\n\x17ERROR_REASON_NOT_LEADER\x10\x14\x12\x1a\n\x16ERROR_REASON_NO_QUORUM\x10\x15\x12 \n\x1cERROR_REASON_OUTCOME_UNKNOWN\x10\x16\x12\x1e\n\x1aERROR_REASON_SHUTTING_DOWN\x10\x17\x12\x1e\n\x1aERROR_REASON_WRONG_CLUSTER\x10\x18\x12&\n"ERROR_REASON_NAMESPACE_UNAVAILABLE\x10\x19\x12\x1b\n\x17ERROR_REASON_QUEUE_FULL\x10\x1e\x12\x1f\n\x1bERROR_REASON_QUOTA_EXCEEDED\x10\x1f\x12\x1d\n\x19ERROR_REASON_RATE_LIMITED\x10 \x12\x1d\n\x19ERROR_REASON_INVALID_NAME\x10(\x12\x1d\n\x19ERROR_REASON_INVALID_MODE\x10)\x12\x1c\n\x18ERROR_REASON_INVALID_TTL\x10*\x12!\n\x1dERROR_REASON_INVALID_ARGUMENT\x10+\x12"\n\x1eERROR_REASON_PERMISSION_DENIED\x102\x12 \n\x1cERROR_REASON_UNAUTHENTICATED\x103\x12\x19\n\x15ERROR_REASON_INTERNAL\x104"\x04\x08\x05\x10\x05BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         types_pb.desc(),

@@ -214,7 +214,7 @@ class OperationResult(Message[_OperationResultFields]):
 
         result: Oneof[Literal["error"], Error] | Oneof[Literal["acquire"], AcquireResponse] | Oneof[Literal["release"], ReleaseResponse] | Oneof[Literal["convert"], ConvertResponse] | Oneof[Literal["renew"], RenewResponse] | Oneof[Literal["cancel"], CancelResponse] | None
 
-_AcquireRequestFields: TypeAlias = Literal["name", "mode", "claims", "permits", "take", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "declaration", "reentrant", "metadata", "namespace", "ttl", "nonce", "parents", "min_hold", "notify_contention", "enclosing"]
+_AcquireRequestFields: TypeAlias = Literal["name", "mode", "claims", "permits", "take", "numbered", "slots", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "declaration", "reentrant", "metadata", "namespace", "ttl", "nonce", "parents", "min_hold", "notify_contention", "enclosing"]
 
 class AcquireRequest(Message[_AcquireRequestFields]):
     """
@@ -255,6 +255,18 @@ class AcquireRequest(Message[_AcquireRequestFields]):
 
             ```proto
             uint32 take = 31;
+            ```
+        numbered:
+            Whether the permits of `name` are numbered; see `Claim.numbered`. Must be unset when `claims` is used.
+
+            ```proto
+            bool numbered = 32;
+            ```
+        slots:
+            Preferred slots of `name`; see `Claim.slots`. Must be unset when `claims` is used.
+
+            ```proto
+            repeated uint32 slots = 33 [packed = true];
             ```
         wait:
             Wait limit: the maximum time to spend in the queue, from 0 to 24 h of cluster time (HF-4.8).
@@ -368,7 +380,8 @@ class AcquireRequest(Message[_AcquireRequestFields]):
         parents:
             Grants that this request enters, at most 256 (HF-5.4). The request does not wait for them, but
             still waits for every other holder, including other requests with the same parents. List their
-            parents too. Grants that are no longer held are ignored.
+            parents too. If one ends before the request is granted, the request fails with PARENT_LOST. A grant
+            of the request's own session is ignored instead, if it is listed without `session_id` (HF-5.6).
 
             ```proto
             repeated holdfast.v1.GrantRef parents = 19;
@@ -398,7 +411,7 @@ class AcquireRequest(Message[_AcquireRequestFields]):
             ```
     """
 
-    __slots__ = ("name", "mode", "claims", "permits", "take", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "declaration", "reentrant", "metadata", "namespace", "ttl", "nonce", "parents", "min_hold", "notify_contention", "enclosing")
+    __slots__ = ("name", "mode", "claims", "permits", "take", "numbered", "slots", "wait", "session_id", "owner", "request_id", "acked", "priority", "lease", "max_hold", "lock_delay", "on_deadlock", "declaration", "reentrant", "metadata", "namespace", "ttl", "nonce", "parents", "min_hold", "notify_contention", "enclosing")
 
     if TYPE_CHECKING:
 
@@ -410,6 +423,8 @@ class AcquireRequest(Message[_AcquireRequestFields]):
             claims: list[Claim] | None = None,
             permits: int = 0,
             take: int = 0,
+            numbered: bool = False,
+            slots: list[int] | None = None,
             wait: Duration | None = None,
             session_id: int = 0,
             owner: str = "",
@@ -438,6 +453,8 @@ class AcquireRequest(Message[_AcquireRequestFields]):
         claims: list[Claim]
         permits: int
         take: int
+        numbered: bool
+        slots: list[int]
         wait: Duration | None
         session_id: int
         owner: str
@@ -1064,7 +1081,7 @@ class ConvertResponse(Message[_ConvertResponseFields]):
         cluster: ClusterRef | None
         retry_after: Duration | None
 
-_RenewRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id", "acked", "namespace", "lease", "min_hold", "shorten_after"]
+_RenewRequestFields: TypeAlias = Literal["grant_id", "session_id", "request_id", "acked", "namespace", "lease", "min_hold", "shorten_after", "metadata"]
 
 class RenewRequest(Message[_RenewRequestFields]):
     """
@@ -1132,9 +1149,15 @@ class RenewRequest(Message[_RenewRequestFields]):
             ```proto
             uint64 shorten_after = 8;
             ```
+        metadata:
+            New metadata of the grant, at most 4 KiB. It excludes `shorten_after` (HF-5.7). Default: unchanged.
+
+            ```proto
+            optional string metadata = 9;
+            ```
     """
 
-    __slots__ = ("grant_id", "session_id", "request_id", "acked", "namespace", "lease", "min_hold", "shorten_after")
+    __slots__ = ("grant_id", "session_id", "request_id", "acked", "namespace", "lease", "min_hold", "shorten_after", "metadata")
 
     if TYPE_CHECKING:
 
@@ -1149,6 +1172,7 @@ class RenewRequest(Message[_RenewRequestFields]):
             lease: Duration | None = None,
             min_hold: Duration | None = None,
             shorten_after: int = 0,
+            metadata: str | None = None,
         ) -> None:
             pass
 
@@ -1160,8 +1184,9 @@ class RenewRequest(Message[_RenewRequestFields]):
         lease: Duration | None
         min_hold: Duration | None
         shorten_after: int
+        metadata: str
 
-_RenewResponseFields: TypeAlias = Literal["grant", "stamp", "first_index", "cluster"]
+_RenewResponseFields: TypeAlias = Literal["grant", "stamp", "first_index", "cluster", "metadata_set"]
 
 class RenewResponse(Message[_RenewResponseFields]):
     """
@@ -1197,9 +1222,15 @@ class RenewResponse(Message[_RenewResponseFields]):
             ```proto
             optional holdfast.v1.ClusterRef cluster = 4;
             ```
+        metadata_set:
+            True if the request had `metadata`. A server that ignores that field leaves this one false (HF-5.7).
+
+            ```proto
+            bool metadata_set = 5;
+            ```
     """
 
-    __slots__ = ("grant", "stamp", "first_index", "cluster")
+    __slots__ = ("grant", "stamp", "first_index", "cluster", "metadata_set")
 
     if TYPE_CHECKING:
 
@@ -1210,6 +1241,7 @@ class RenewResponse(Message[_RenewResponseFields]):
             stamp: Stamp | None = None,
             first_index: int = 0,
             cluster: ClusterRef | None = None,
+            metadata_set: bool = False,
         ) -> None:
             pass
 
@@ -1217,6 +1249,7 @@ class RenewResponse(Message[_RenewResponseFields]):
         stamp: Stamp | None
         first_index: int
         cluster: ClusterRef | None
+        metadata_set: bool
 
 _CancelRequestFields: TypeAlias = Literal["session_id", "request_id", "acked"]
 
@@ -1736,7 +1769,7 @@ class Holder(Message[_HolderFields]):
             optional holdfast.v1.Grant grant = 5;
             ```
         metadata:
-            Metadata from the acquire request.
+            Metadata from the acquire request, or from the latest renewal that replaced it.
 
             ```proto
             string metadata = 6;
@@ -1950,7 +1983,7 @@ class Waiter(Message[_WaiterFields]):
         session_metadata: str
         frozen: bool
 
-_TombstoneFields: TypeAlias = Literal["grant_id", "mode", "take", "expires_in", "min_hold", "principal"]
+_TombstoneFields: TypeAlias = Literal["grant_id", "mode", "take", "slots", "expires_in", "min_hold", "principal"]
 
 class Tombstone(Message[_TombstoneFields]):
     """
@@ -1980,6 +2013,12 @@ class Tombstone(Message[_TombstoneFields]):
             ```proto
             uint32 take = 20;
             ```
+        slots:
+            Slots of a numbered claim that stay taken, in ascending order (HF-27.10).
+
+            ```proto
+            repeated uint32 slots = 21 [packed = true];
+            ```
         expires_in:
             Time until the tombstone expires.
 
@@ -2000,7 +2039,7 @@ class Tombstone(Message[_TombstoneFields]):
             ```
     """
 
-    __slots__ = ("grant_id", "mode", "take", "expires_in", "min_hold", "principal")
+    __slots__ = ("grant_id", "mode", "take", "slots", "expires_in", "min_hold", "principal")
 
     if TYPE_CHECKING:
 
@@ -2010,6 +2049,7 @@ class Tombstone(Message[_TombstoneFields]):
             grant_id: int = 0,
             mode: Mode | None = None,
             take: int = 0,
+            slots: list[int] | None = None,
             expires_in: Duration | None = None,
             min_hold: bool = False,
             principal: str = "",
@@ -2019,6 +2059,7 @@ class Tombstone(Message[_TombstoneFields]):
         grant_id: int
         mode: Mode
         take: int
+        slots: list[int]
         expires_in: Duration | None
         min_hold: bool
         principal: str
@@ -2072,7 +2113,7 @@ class WatchLocksRequest(Message[_WatchLocksRequestFields]):
         namespace: str
         cursor: str
 
-_WatchLocksResponseFields: TypeAlias = Literal["kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster", "parent_grant_ids"]
+_WatchLocksResponseFields: TypeAlias = Literal["kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster", "parent_grant_ids", "metadata_changed"]
 
 class WatchLocksResponse(Message[_WatchLocksResponseFields]):
     """
@@ -2173,9 +2214,15 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
             ```proto
             repeated int64 parent_grant_ids = 15 [packed = true];
             ```
+        metadata_changed:
+            For CONVERTED, true if the grant's metadata has changed instead of a claim (HF-5.7).
+
+            ```proto
+            bool metadata_changed = 16;
+            ```
     """
 
-    __slots__ = ("kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster", "parent_grant_ids")
+    __slots__ = ("kind", "claims", "session_id", "owner", "request_id", "grant_id", "token", "outcome", "ended", "cycle", "detail", "stamp", "cursor", "cluster", "parent_grant_ids", "metadata_changed")
 
     if TYPE_CHECKING:
 
@@ -2197,6 +2244,7 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
             cursor: str = "",
             cluster: ClusterRef | None = None,
             parent_grant_ids: list[int] | None = None,
+            metadata_changed: bool = False,
         ) -> None:
             pass
 
@@ -2215,6 +2263,7 @@ class WatchLocksResponse(Message[_WatchLocksResponseFields]):
         cursor: str
         cluster: ClusterRef | None
         parent_grant_ids: list[int]
+        metadata_changed: bool
 
 _ExplainWaitRequestFields: TypeAlias = Literal["session_id", "request_id", "name", "namespace", "stale"]
 
@@ -2530,7 +2579,7 @@ class LockEventKind(Enum):
             LOCK_EVENT_KIND_CANCELLED = 7
             ```
         CONVERTED:
-            A claim of a grant was changed or dropped.
+            A claim of a grant was changed or dropped, or its metadata was replaced.
 
             ```proto
             LOCK_EVENT_KIND_CONVERTED = 8
@@ -2563,7 +2612,7 @@ class LockEventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x16holdfast/v1/lock.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"}\n\x0eExecuteRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n\noperations\x18\x03 \x03(\x0b2\x16.holdfast.v1.OperationR\noperations"\xee\x02\n\tOperation\x127\n\x07acquire\x18\x01 \x01(\x0b2\x1b.holdfast.v1.AcquireRequestH\x00R\x07acquire\x127\n\x07release\x18\x02 \x01(\x0b2\x1b.holdfast.v1.ReleaseRequestH\x00R\x07release\x127\n\x07convert\x18\x03 \x01(\x0b2\x1b.holdfast.v1.ConvertRequestH\x00R\x07convert\x121\n\x05renew\x18\x04 \x01(\x0b2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n\x06cancel\x18\x05 \x01(\x0b2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancel\x12 \n\x0btraceparent\x18\x06 \x01(\tR\x0btraceparent\x12\x1e\n\ntracestate\x18\x07 \x01(\tR\ntracestateB\x0b\n\toperation"\xf2\x01\n\x0fExecuteResponse\x126\n\x07results\x18\x01 \x03(\x0b2\x1c.holdfast.v1.OperationResultR\x07results\x124\n\tdeadlines\x18\x02 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12>\n\rthrottle_time\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x0cthrottleTime"\xe0\x02\n\x0fOperationResult\x12*\n\x05error\x18\x01 \x01(\x0b2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n\x07acquire\x18\x02 \x01(\x0b2\x1c.holdfast.v1.AcquireResponseH\x00R\x07acquire\x128\n\x07release\x18\x03 \x01(\x0b2\x1c.holdfast.v1.ReleaseResponseH\x00R\x07release\x128\n\x07convert\x18\x04 \x01(\x0b2\x1c.holdfast.v1.ConvertResponseH\x00R\x07convert\x122\n\x05renew\x18\x05 \x01(\x0b2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n\x06cancel\x18\x06 \x01(\x0b2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\x08\n\x06result"\xec\x07\n\x0eAcquireRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x18\n\x07permits\x18\x1e \x01(\rR\x07permits\x12\x12\n\x04take\x18\x1f \x01(\rR\x04take\x12-\n\x04wait\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12/\n\x05lease\x18\n \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08max_hold\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x07maxHold\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay\x12<\n\x0bon_deadlock\x18\r \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12:\n\x0bdeclaration\x18( \x01(\x0b2\x18.holdfast.v1.DeclarationR\x0bdeclaration\x12!\n\treentrant\x18\x0e \x01(\x08H\x00R\treentrant\x88\x01\x01\x12\x1a\n\x08metadata\x18\x0f \x01(\tR\x08metadata\x12\x1c\n\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x11 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n\x07parents\x18\x13 \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parents\x124\n\x08min_hold\x18\x14 \x01(\x0b2\x19.google.protobuf.DurationR\x07minHold\x12+\n\x11notify_contention\x18\x15 \x01(\x08R\x10notifyContention\x123\n\tenclosing\x18\x16 \x03(\x0b2\x15.holdfast.v1.GrantRefR\tenclosingB\x0c\n\n_reentrant"I\n\x0bDeclaration\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims"D\n\x08GrantRef\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId"\xa9\x04\n\x0fAcquireResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x120\n\x08blockers\x18\x05 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x06 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x07 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\t \x01(\tR\x06detail\x12(\n\x05stamp\x18\n \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x0b \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0c \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter"\xc3\x01\n\x0eReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n\tnamespace\x18\x05 \x01(\tR\tnamespace\x12$\n\x0ewaive_min_hold\x18\x06 \x01(\x08R\x0cwaiveMinHold"\xa5\x01\n\x0fReleaseResponse\x12\x14\n\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xa6\x03\n\x0eConvertRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04drop\x18\x04 \x01(\x08R\x04drop\x12-\n\x04wait\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x06 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12<\n\x0bon_deadlock\x18\n \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12/\n\x07parents\x18\x0b \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parents\x12\x1c\n\tnamespace\x18\x0c \x01(\tR\tnamespace"\x8a\x04\n\x0fConvertResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x03 \x01(\rR\x08position\x120\n\x08blockers\x18\x04 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x05 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x07 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\x08 \x01(\tR\x06detail\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\n \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter"\xa7\x02\n\x0cRenewRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n\tnamespace\x18\x05 \x01(\tR\tnamespace\x12/\n\x05lease\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08min_hold\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x07minHold\x12#\n\rshorten_after\x18\x08 \x01(\x04R\x0cshortenAfter"\xb7\x01\n\rRenewResponse\x12(\n\x05grant\x18\x01 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"c\n\rCancelRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x03 \x01(\x04R\x05acked"\xc0\x02\n\x0eCancelResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05cycle\x18\x03 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x04 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\x05 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x06 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x07 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"X\n\x0eGetLockRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x95\x01\n\x0fGetLockResponse\x12%\n\x04lock\x18\x01 \x01(\x0b2\x11.holdfast.v1.LockR\x04lock\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x10ListLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xc1\x01\n\x11ListLocksResponse\x12\'\n\x05locks\x18\x01 \x03(\x0b2\x11.holdfast.v1.LockR\x05locks\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xf7\x03\n\x04Lock\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12-\n\x07holders\x18\x02 \x03(\x0b2\x13.holdfast.v1.HolderR\x07holders\x12#\n\rholders_total\x18\x03 \x01(\rR\x0choldersTotal\x12\x18\n\x07permits\x18\x14 \x01(\rR\x07permits\x12#\n\rpermits_taken\x18\x15 \x01(\rR\x0cpermitsTaken\x12-\n\x07waiters\x18\x04 \x03(\x0b2\x13.holdfast.v1.WaiterR\x07waiters\x12#\n\rwaiters_total\x18\x05 \x01(\rR\x0cwaitersTotal\x126\n\ntombstones\x18\x06 \x03(\x0b2\x16.holdfast.v1.TombstoneR\ntombstones\x12)\n\x10tombstones_total\x18\x08 \x01(\rR\x0ftombstonesTotal\x12.\n\x13subtree_locks_total\x18\t \x01(\rR\x11subtreeLocksTotal\x12+\n\x06freeze\x18\x07 \x01(\x0b2\x13.holdfast.v1.FreezeR\x06freeze\x124\n\ncovered_by\x18\n \x03(\x0b2\x15.holdfast.v1.WaitStepR\tcoveredBy"\xa3\x03\n\x06Holder\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07implied\x18\x04 \x01(\x08R\x07implied\x12(\n\x05grant\x18\x05 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08metadata\x18\x06 \x01(\tR\x08metadata\x12+\n\x03age\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x08 \x01(\tR\x0fsessionMetadata\x12(\n\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds\x12\x1c\n\tprincipal\x18\n \x01(\tR\tprincipal\x12=\n\rmin_hold_left\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x0bminHoldLeft"\x81\x04\n\x06Waiter\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x05 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1a\n\x08position\x18\x06 \x01(\rR\x08position\x12\x1a\n\x08priority\x18\x07 \x01(\x05R\x08priority\x12+\n\x03age\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x126\n\twait_left\x18\t \x01(\x0b2\x19.google.protobuf.DurationR\x08waitLeft\x12\x1a\n\x08metadata\x18\n \x01(\tR\x08metadata\x12\x1a\n\x08converts\x18\x0b \x01(\x03R\x08converts\x12\x1a\n\x08deferred\x18( \x01(\x08R\x08deferred\x12\x1c\n\tprincipal\x18\x0c \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\r \x01(\tR\x0fsessionMetadata\x12\x16\n\x06frozen\x18\x0e \x01(\x08R\x06frozen"\xd4\x01\n\tTombstone\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04take\x18\x14 \x01(\rR\x04take\x128\n\nexpires_in\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12\x19\n\x08min_hold\x18\x04 \x01(\x08R\x07minHold\x12\x1c\n\tprincipal\x18\x05 \x01(\tR\tprincipal"a\n\x11WatchLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06cursor\x18\x03 \x01(\tR\x06cursor"\xb4\x04\n\x12WatchLocksResponse\x12.\n\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x14\n\x05token\x18\x07 \x01(\x03R\x05token\x12.\n\x07outcome\x18\x08 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12,\n\x05ended\x18\t \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\n \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x0b \x01(\tR\x06detail\x12(\n\x05stamp\x18\x0c \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\r \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0e \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds"\x9a\x01\n\x12ExplainWaitRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xe6\x01\n\x13ExplainWaitResponse\x12\x18\n\x07waiting\x18\x01 \x01(\x08R\x07waiting\x12+\n\x06waiter\x18\x02 \x01(\x0b2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n\x05steps\x18\x03 \x03(\x0b2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xfa\x03\n\x08WaitStep\x12\x1a\n\x08distance\x18\x01 \x01(\rR\x08distance\x12.\n\x07blocker\x18\x02 \x01(\x0b2\x14.holdfast.v1.BlockerR\x07blocker\x12+\n\x03age\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n\x12session_expires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n\x0fsession_at_risk\x18\x06 \x01(\x08R\rsessionAtRisk\x12\x1c\n\tprincipal\x18\x07 \x01(\tR\tprincipal\x12\x1a\n\x08metadata\x18\x08 \x01(\tR\x08metadata\x12*\n\x06claims\x18\t \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1f\n\x0bblocks_step\x18\n \x01(\rR\nblocksStep\x12\x18\n\x07waiting\x18\x0b \x01(\x08R\x07waiting\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay*\xe2\x02\n\rLockEventKind\x12\x1f\n\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n\x17LOCK_EVENT_KIND_GRANTED\x10\x02\x12\x1a\n\x16LOCK_EVENT_KIND_QUEUED\x10\x03\x12\x1c\n\x18LOCK_EVENT_KIND_RELEASED\x10\x04\x12\x1b\n\x17LOCK_EVENT_KIND_EXPIRED\x10\x05\x12\x1b\n\x17LOCK_EVENT_KIND_REVOKED\x10\x06\x12\x1d\n\x19LOCK_EVENT_KIND_CANCELLED\x10\x07\x12\x1d\n\x19LOCK_EVENT_KIND_CONVERTED\x10\x08\x12\x1c\n\x18LOCK_EVENT_KIND_DEADLOCK\x10\t\x12%\n!LOCK_EVENT_KIND_RELEASE_REQUESTED\x10\n2\xdd\x05\n\x0bLockService\x12D\n\x07Execute\x12\x1b.holdfast.v1.ExecuteRequest\x1a\x1c.holdfast.v1.ExecuteResponse\x12D\n\x07Acquire\x12\x1b.holdfast.v1.AcquireRequest\x1a\x1c.holdfast.v1.AcquireResponse\x12D\n\x07Release\x12\x1b.holdfast.v1.ReleaseRequest\x1a\x1c.holdfast.v1.ReleaseResponse\x12D\n\x07Convert\x12\x1b.holdfast.v1.ConvertRequest\x1a\x1c.holdfast.v1.ConvertResponse\x12>\n\x05Renew\x12\x19.holdfast.v1.RenewRequest\x1a\x1a.holdfast.v1.RenewResponse\x12A\n\x06Cancel\x12\x1a.holdfast.v1.CancelRequest\x1a\x1b.holdfast.v1.CancelResponse\x12D\n\x07GetLock\x12\x1b.holdfast.v1.GetLockRequest\x1a\x1c.holdfast.v1.GetLockResponse\x12J\n\tListLocks\x12\x1d.holdfast.v1.ListLocksRequest\x1a\x1e.holdfast.v1.ListLocksResponse\x12O\n\nWatchLocks\x12\x1e.holdfast.v1.WatchLocksRequest\x1a\x1f.holdfast.v1.WatchLocksResponse0\x01\x12P\n\x0bExplainWait\x12\x1f.holdfast.v1.ExplainWaitRequest\x1a .holdfast.v1.ExplainWaitResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x16holdfast/v1/lock.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"}\n\x0eExecuteRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n\noperations\x18\x03 \x03(\x0b2\x16.holdfast.v1.OperationR\noperations"\xee\x02\n\tOperation\x127\n\x07acquire\x18\x01 \x01(\x0b2\x1b.holdfast.v1.AcquireRequestH\x00R\x07acquire\x127\n\x07release\x18\x02 \x01(\x0b2\x1b.holdfast.v1.ReleaseRequestH\x00R\x07release\x127\n\x07convert\x18\x03 \x01(\x0b2\x1b.holdfast.v1.ConvertRequestH\x00R\x07convert\x121\n\x05renew\x18\x04 \x01(\x0b2\x19.holdfast.v1.RenewRequestH\x00R\x05renew\x124\n\x06cancel\x18\x05 \x01(\x0b2\x1a.holdfast.v1.CancelRequestH\x00R\x06cancel\x12 \n\x0btraceparent\x18\x06 \x01(\tR\x0btraceparent\x12\x1e\n\ntracestate\x18\x07 \x01(\tR\ntracestateB\x0b\n\toperation"\xf2\x01\n\x0fExecuteResponse\x126\n\x07results\x18\x01 \x03(\x0b2\x1c.holdfast.v1.OperationResultR\x07results\x124\n\tdeadlines\x18\x02 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12>\n\rthrottle_time\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x0cthrottleTime"\xe0\x02\n\x0fOperationResult\x12*\n\x05error\x18\x01 \x01(\x0b2\x12.holdfast.v1.ErrorH\x00R\x05error\x128\n\x07acquire\x18\x02 \x01(\x0b2\x1c.holdfast.v1.AcquireResponseH\x00R\x07acquire\x128\n\x07release\x18\x03 \x01(\x0b2\x1c.holdfast.v1.ReleaseResponseH\x00R\x07release\x128\n\x07convert\x18\x04 \x01(\x0b2\x1c.holdfast.v1.ConvertResponseH\x00R\x07convert\x122\n\x05renew\x18\x05 \x01(\x0b2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n\x06cancel\x18\x06 \x01(\x0b2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\x08\n\x06result"\x9e\x08\n\x0eAcquireRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x18\n\x07permits\x18\x1e \x01(\rR\x07permits\x12\x12\n\x04take\x18\x1f \x01(\rR\x04take\x12\x1a\n\x08numbered\x18  \x01(\x08R\x08numbered\x12\x14\n\x05slots\x18! \x03(\rR\x05slots\x12-\n\x04wait\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x05 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x06 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12/\n\x05lease\x18\n \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08max_hold\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x07maxHold\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay\x12<\n\x0bon_deadlock\x18\r \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12:\n\x0bdeclaration\x18( \x01(\x0b2\x18.holdfast.v1.DeclarationR\x0bdeclaration\x12!\n\treentrant\x18\x0e \x01(\x08H\x00R\treentrant\x88\x01\x01\x12\x1a\n\x08metadata\x18\x0f \x01(\tR\x08metadata\x12\x1c\n\tnamespace\x18\x10 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x11 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x14\n\x05nonce\x18\x12 \x01(\tR\x05nonce\x12/\n\x07parents\x18\x13 \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parents\x124\n\x08min_hold\x18\x14 \x01(\x0b2\x19.google.protobuf.DurationR\x07minHold\x12+\n\x11notify_contention\x18\x15 \x01(\x08R\x10notifyContention\x123\n\tenclosing\x18\x16 \x03(\x0b2\x15.holdfast.v1.GrantRefR\tenclosingB\x0c\n\n_reentrant"I\n\x0bDeclaration\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims"D\n\x08GrantRef\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId"\xa9\x04\n\x0fAcquireResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12(\n\x05grant\x18\x03 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x04 \x01(\rR\x08position\x120\n\x08blockers\x18\x05 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x06 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x07 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x08 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\t \x01(\tR\x06detail\x12(\n\x05stamp\x18\n \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x0b \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0c \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\r \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter"\xc3\x01\n\x0eReleaseRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n\tnamespace\x18\x05 \x01(\tR\tnamespace\x12$\n\x0ewaive_min_hold\x18\x06 \x01(\x08R\x0cwaiveMinHold"\xa5\x01\n\x0fReleaseResponse\x12\x14\n\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xa6\x03\n\x0eConvertRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04drop\x18\x04 \x01(\x08R\x04drop\x12-\n\x04wait\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x04wait\x12\x1d\n\nsession_id\x18\x06 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x08 \x01(\x04R\x05acked\x12\x1a\n\x08priority\x18\t \x01(\x05R\x08priority\x12<\n\x0bon_deadlock\x18\n \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\nonDeadlock\x12/\n\x07parents\x18\x0b \x03(\x0b2\x15.holdfast.v1.GrantRefR\x07parents\x12\x1c\n\tnamespace\x18\x0c \x01(\tR\tnamespace"\x8a\x04\n\x0fConvertResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08position\x18\x03 \x01(\rR\x08position\x120\n\x08blockers\x18\x04 \x03(\x0b2\x14.holdfast.v1.BlockerR\x08blockers\x12%\n\x0eblockers_total\x18\x05 \x01(\rR\rblockersTotal\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x07 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12\x16\n\x06detail\x18\x08 \x01(\tR\x06detail\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\n \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter"\xd5\x02\n\x0cRenewRequest\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12\x1d\n\nsession_id\x18\x02 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n\tnamespace\x18\x05 \x01(\tR\tnamespace\x12/\n\x05lease\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x05lease\x124\n\x08min_hold\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x07minHold\x12#\n\rshorten_after\x18\x08 \x01(\x04R\x0cshortenAfter\x12\x1f\n\x08metadata\x18\t \x01(\tH\x00R\x08metadata\x88\x01\x01B\x0b\n\t_metadata"\xda\x01\n\rRenewResponse\x12(\n\x05grant\x18\x01 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x03 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12!\n\x0cmetadata_set\x18\x05 \x01(\x08R\x0bmetadataSet"c\n\rCancelRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x14\n\x05acked\x18\x03 \x01(\x04R\x05acked"\xc0\x02\n\x0eCancelResponse\x12.\n\x07outcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x02 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12(\n\x05cycle\x18\x03 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12,\n\x05ended\x18\x04 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05stamp\x18\x05 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n\x0bfirst_index\x18\x06 \x01(\x04R\nfirstIndex\x121\n\x07cluster\x18\x07 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"X\n\x0eGetLockRequest\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x03 \x01(\x08R\x05stale"\x95\x01\n\x0fGetLockResponse\x12%\n\x04lock\x18\x01 \x01(\x0b2\x11.holdfast.v1.LockR\x04lock\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9a\x01\n\x10ListLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x03 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x04 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xc1\x01\n\x11ListLocksResponse\x12\'\n\x05locks\x18\x01 \x03(\x0b2\x11.holdfast.v1.LockR\x05locks\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xf7\x03\n\x04Lock\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12-\n\x07holders\x18\x02 \x03(\x0b2\x13.holdfast.v1.HolderR\x07holders\x12#\n\rholders_total\x18\x03 \x01(\rR\x0choldersTotal\x12\x18\n\x07permits\x18\x14 \x01(\rR\x07permits\x12#\n\rpermits_taken\x18\x15 \x01(\rR\x0cpermitsTaken\x12-\n\x07waiters\x18\x04 \x03(\x0b2\x13.holdfast.v1.WaiterR\x07waiters\x12#\n\rwaiters_total\x18\x05 \x01(\rR\x0cwaitersTotal\x126\n\ntombstones\x18\x06 \x03(\x0b2\x16.holdfast.v1.TombstoneR\ntombstones\x12)\n\x10tombstones_total\x18\x08 \x01(\rR\x0ftombstonesTotal\x12.\n\x13subtree_locks_total\x18\t \x01(\rR\x11subtreeLocksTotal\x12+\n\x06freeze\x18\x07 \x01(\x0b2\x13.holdfast.v1.FreezeR\x06freeze\x124\n\ncovered_by\x18\n \x03(\x0b2\x15.holdfast.v1.WaitStepR\tcoveredBy"\xa3\x03\n\x06Holder\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12%\n\x04mode\x18\x03 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07implied\x18\x04 \x01(\x08R\x07implied\x12(\n\x05grant\x18\x05 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n\x08metadata\x18\x06 \x01(\tR\x08metadata\x12+\n\x03age\x18\x07 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x08 \x01(\tR\x0fsessionMetadata\x12(\n\x10parent_grant_ids\x18\t \x03(\x03R\x0eparentGrantIds\x12\x1c\n\tprincipal\x18\n \x01(\tR\tprincipal\x12=\n\rmin_hold_left\x18\x0b \x01(\x0b2\x19.google.protobuf.DurationR\x0bminHoldLeft"\x81\x04\n\x06Waiter\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x03 \x01(\x04R\trequestId\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n\x06claims\x18\x05 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1a\n\x08position\x18\x06 \x01(\rR\x08position\x12\x1a\n\x08priority\x18\x07 \x01(\x05R\x08priority\x12+\n\x03age\x18\x08 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x126\n\twait_left\x18\t \x01(\x0b2\x19.google.protobuf.DurationR\x08waitLeft\x12\x1a\n\x08metadata\x18\n \x01(\tR\x08metadata\x12\x1a\n\x08converts\x18\x0b \x01(\x03R\x08converts\x12\x1a\n\x08deferred\x18( \x01(\x08R\x08deferred\x12\x1c\n\tprincipal\x18\x0c \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\r \x01(\tR\x0fsessionMetadata\x12\x16\n\x06frozen\x18\x0e \x01(\x08R\x06frozen"\xea\x01\n\tTombstone\x12\x19\n\x08grant_id\x18\x01 \x01(\x03R\x07grantId\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x12\n\x04take\x18\x14 \x01(\rR\x04take\x12\x14\n\x05slots\x18\x15 \x03(\rR\x05slots\x128\n\nexpires_in\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12\x19\n\x08min_hold\x18\x04 \x01(\x08R\x07minHold\x12\x1c\n\tprincipal\x18\x05 \x01(\tR\tprincipal"a\n\x11WatchLocksRequest\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n\x06cursor\x18\x03 \x01(\tR\x06cursor"\xdf\x04\n\x12WatchLocksResponse\x12.\n\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n\x06claims\x18\x02 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n\nsession_id\x18\x03 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x14\n\x05token\x18\x07 \x01(\x03R\x05token\x12.\n\x07outcome\x18\x08 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12,\n\x05ended\x18\t \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\n \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x0b \x01(\tR\x06detail\x12(\n\x05stamp\x18\x0c \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\r \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0e \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12(\n\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds\x12)\n\x10metadata_changed\x18\x10 \x01(\x08R\x0fmetadataChanged"\x9a\x01\n\x12ExplainWaitRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12\x1c\n\tnamespace\x18\x04 \x01(\tR\tnamespace\x12\x14\n\x05stale\x18\x05 \x01(\x08R\x05stale"\xe6\x01\n\x13ExplainWaitResponse\x12\x18\n\x07waiting\x18\x01 \x01(\x08R\x07waiting\x12+\n\x06waiter\x18\x02 \x01(\x0b2\x13.holdfast.v1.WaiterR\x06waiter\x12+\n\x05steps\x18\x03 \x03(\x0b2\x15.holdfast.v1.WaitStepR\x05steps\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\xfa\x03\n\x08WaitStep\x12\x1a\n\x08distance\x18\x01 \x01(\rR\x08distance\x12.\n\x07blocker\x18\x02 \x01(\x0b2\x14.holdfast.v1.BlockerR\x07blocker\x12+\n\x03age\x18\x03 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12)\n\x10session_metadata\x18\x04 \x01(\tR\x0fsessionMetadata\x12G\n\x12session_expires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\x10sessionExpiresIn\x12&\n\x0fsession_at_risk\x18\x06 \x01(\x08R\rsessionAtRisk\x12\x1c\n\tprincipal\x18\x07 \x01(\tR\tprincipal\x12\x1a\n\x08metadata\x18\x08 \x01(\tR\x08metadata\x12*\n\x06claims\x18\t \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x1f\n\x0bblocks_step\x18\n \x01(\rR\nblocksStep\x12\x18\n\x07waiting\x18\x0b \x01(\x08R\x07waiting\x128\n\nlock_delay\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\tlockDelay*\xe2\x02\n\rLockEventKind\x12\x1f\n\x1bLOCK_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18LOCK_EVENT_KIND_PROGRESS\x10\x01\x12\x1b\n\x17LOCK_EVENT_KIND_GRANTED\x10\x02\x12\x1a\n\x16LOCK_EVENT_KIND_QUEUED\x10\x03\x12\x1c\n\x18LOCK_EVENT_KIND_RELEASED\x10\x04\x12\x1b\n\x17LOCK_EVENT_KIND_EXPIRED\x10\x05\x12\x1b\n\x17LOCK_EVENT_KIND_REVOKED\x10\x06\x12\x1d\n\x19LOCK_EVENT_KIND_CANCELLED\x10\x07\x12\x1d\n\x19LOCK_EVENT_KIND_CONVERTED\x10\x08\x12\x1c\n\x18LOCK_EVENT_KIND_DEADLOCK\x10\t\x12%\n!LOCK_EVENT_KIND_RELEASE_REQUESTED\x10\n2\xdd\x05\n\x0bLockService\x12D\n\x07Execute\x12\x1b.holdfast.v1.ExecuteRequest\x1a\x1c.holdfast.v1.ExecuteResponse\x12D\n\x07Acquire\x12\x1b.holdfast.v1.AcquireRequest\x1a\x1c.holdfast.v1.AcquireResponse\x12D\n\x07Release\x12\x1b.holdfast.v1.ReleaseRequest\x1a\x1c.holdfast.v1.ReleaseResponse\x12D\n\x07Convert\x12\x1b.holdfast.v1.ConvertRequest\x1a\x1c.holdfast.v1.ConvertResponse\x12>\n\x05Renew\x12\x19.holdfast.v1.RenewRequest\x1a\x1a.holdfast.v1.RenewResponse\x12A\n\x06Cancel\x12\x1a.holdfast.v1.CancelRequest\x1a\x1b.holdfast.v1.CancelResponse\x12D\n\x07GetLock\x12\x1b.holdfast.v1.GetLockRequest\x1a\x1c.holdfast.v1.GetLockResponse\x12J\n\tListLocks\x12\x1d.holdfast.v1.ListLocksRequest\x1a\x1e.holdfast.v1.ListLocksResponse\x12O\n\nWatchLocks\x12\x1e.holdfast.v1.WatchLocksRequest\x1a\x1f.holdfast.v1.WatchLocksResponse0\x01\x12P\n\x0bExplainWait\x12\x1f.holdfast.v1.ExplainWaitRequest\x1a .holdfast.v1.ExplainWaitResponseBFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
         errors_pb.desc(),

@@ -15,12 +15,13 @@ from protobuf import Enum, Message
 from protobuf._codegen import file_desc
 from protobuf.wkt.google.protobuf import duration_pb
 
-from . import types_pb
+from . import errors_pb, types_pb
 
 if TYPE_CHECKING:
     from protobuf import DescFile
     from protobuf.wkt.google.protobuf.duration_pb import Duration
 
+    from .errors_pb import Error
     from .types_pb import ClusterRef, Cycle, Deadlines, EndReason, Grant, Outcome, Stamp
 
 
@@ -597,7 +598,7 @@ class EventsRequest(Message[_EventsRequestFields]):
         session_id: int
         cursor: str
 
-_EventsResponseFields: TypeAlias = Literal["kind", "request_id", "outcome", "grant", "ended", "cycle", "detail", "deadlines", "stamp", "cursor", "cluster", "retry_after"]
+_EventsResponseFields: TypeAlias = Literal["kind", "request_id", "outcome", "grant", "ended", "cycle", "detail", "deadlines", "stamp", "cursor", "cluster", "retry_after", "error"]
 
 class EventsResponse(Message[_EventsResponseFields]):
     """
@@ -681,9 +682,15 @@ class EventsResponse(Message[_EventsResponseFields]):
             ```proto
             optional google.protobuf.Duration retry_after = 12;
             ```
+        error:
+            For OUTCOME, set if the request has failed with an error. The outcome is then REVOKED (HF-4.15).
+
+            ```proto
+            optional holdfast.v1.Error error = 13;
+            ```
     """
 
-    __slots__ = ("kind", "request_id", "outcome", "grant", "ended", "cycle", "detail", "deadlines", "stamp", "cursor", "cluster", "retry_after")
+    __slots__ = ("kind", "request_id", "outcome", "grant", "ended", "cycle", "detail", "deadlines", "stamp", "cursor", "cluster", "retry_after", "error")
 
     if TYPE_CHECKING:
 
@@ -702,6 +709,7 @@ class EventsResponse(Message[_EventsResponseFields]):
             cursor: str = "",
             cluster: ClusterRef | None = None,
             retry_after: Duration | None = None,
+            error: Error | None = None,
         ) -> None:
             pass
 
@@ -717,6 +725,7 @@ class EventsResponse(Message[_EventsResponseFields]):
         cursor: str
         cluster: ClusterRef | None
         retry_after: Duration | None
+        error: Error | None
 
 class SessionEventKind(Enum):
     """
@@ -776,9 +785,10 @@ class SessionEventKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x19holdfast/v1/session.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x17holdfast/v1/types.proto"\x91\x01\n\x12OpenSessionRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12\x14\n\x05nonce\x18\x04 \x01(\tR\x05nonce"\xf4\x01\n\x13OpenSessionResponse\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x124\n\tdeadlines\x18\x03 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"J\n\x13RenewSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked"\xa9\x01\n\x14RenewSessionResponse\x124\n\tdeadlines\x18\x01 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"N\n\x13CloseSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n\x07abandon\x18\x02 \x01(\x08R\x07abandon"s\n\x14CloseSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9b\x01\n\x13ListSessionsRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x03 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12\x14\n\x05query\x18\x05 \x01(\tR\x05query"\xd1\x01\n\x14ListSessionsResponse\x124\n\x08sessions\x18\x01 \x03(\x0b2\x18.holdfast.v1.SessionInfoR\x08sessions\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x91\x03\n\x0bSessionInfo\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12+\n\x03ttl\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x128\n\nexpires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12+\n\x03age\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12\x16\n\x06grants\x18\x07 \x01(\rR\x06grants\x12\x18\n\x07waiting\x18\x08 \x01(\rR\x07waiting\x12\x1a\n\x08implicit\x18\t \x01(\x08R\x08implicit\x12\x1c\n\tprincipal\x18\n \x01(\tR\tprincipal\x12)\n\x10matched_metadata\x18\x0b \x01(\tR\x0fmatchedMetadata"F\n\rEventsRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06cursor\x18\x02 \x01(\tR\x06cursor"\x93\x04\n\x0eEventsResponse\x121\n\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12.\n\x07outcome\x18\x03 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x04 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12,\n\x05ended\x18\x05 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x07 \x01(\tR\x06detail\x124\n\tdeadlines\x18\x08 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\n \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter*\xd9\x01\n\x10SessionEventKind\x12"\n\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n\x1aSESSION_EVENT_KIND_OUTCOME\x10\x02\x12\x1b\n\x17SESSION_EVENT_KIND_LOST\x10\x03\x12\x1c\n\x18SESSION_EVENT_KIND_ENDED\x10\x04\x12(\n$SESSION_EVENT_KIND_RELEASE_REQUESTED\x10\x052\xa6\x03\n\x0eSessionService\x12P\n\x0bOpenSession\x12\x1f.holdfast.v1.OpenSessionRequest\x1a .holdfast.v1.OpenSessionResponse\x12S\n\x0cRenewSession\x12 .holdfast.v1.RenewSessionRequest\x1a!.holdfast.v1.RenewSessionResponse\x12S\n\x0cCloseSession\x12 .holdfast.v1.CloseSessionRequest\x1a!.holdfast.v1.CloseSessionResponse\x12S\n\x0cListSessions\x12 .holdfast.v1.ListSessionsRequest\x1a!.holdfast.v1.ListSessionsResponse\x12C\n\x06Events\x12\x1a.holdfast.v1.EventsRequest\x1a\x1b.holdfast.v1.EventsResponse0\x01BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x19holdfast/v1/session.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto"\x91\x01\n\x12OpenSessionRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12\x14\n\x05nonce\x18\x04 \x01(\tR\x05nonce"\xf4\x01\n\x13OpenSessionResponse\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12+\n\x03ttl\x18\x02 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x124\n\tdeadlines\x18\x03 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x04 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x05 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"J\n\x13RenewSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05acked\x18\x02 \x01(\x04R\x05acked"\xa9\x01\n\x14RenewSessionResponse\x124\n\tdeadlines\x18\x01 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\x02 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x03 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"N\n\x13CloseSessionRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n\x07abandon\x18\x02 \x01(\x08R\x07abandon"s\n\x14CloseSessionResponse\x12(\n\x05stamp\x18\x01 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x02 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x9b\x01\n\x13ListSessionsRequest\x12\x1c\n\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1b\n\tpage_size\x18\x02 \x01(\rR\x08pageSize\x12\x1d\n\npage_token\x18\x03 \x01(\tR\tpageToken\x12\x14\n\x05stale\x18\x04 \x01(\x08R\x05stale\x12\x14\n\x05query\x18\x05 \x01(\tR\x05query"\xd1\x01\n\x14ListSessionsResponse\x124\n\x08sessions\x18\x01 \x03(\x0b2\x18.holdfast.v1.SessionInfoR\x08sessions\x12&\n\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12(\n\x05stamp\x18\x03 \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x121\n\x07cluster\x18\x04 \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster"\x91\x03\n\x0bSessionInfo\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x1c\n\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1a\n\x08metadata\x18\x03 \x01(\tR\x08metadata\x12+\n\x03ttl\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03ttl\x128\n\nexpires_in\x18\x05 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12+\n\x03age\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\x03age\x12\x16\n\x06grants\x18\x07 \x01(\rR\x06grants\x12\x18\n\x07waiting\x18\x08 \x01(\rR\x07waiting\x12\x1a\n\x08implicit\x18\t \x01(\x08R\x08implicit\x12\x1c\n\tprincipal\x18\n \x01(\tR\tprincipal\x12)\n\x10matched_metadata\x18\x0b \x01(\tR\x0fmatchedMetadata"F\n\rEventsRequest\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n\x06cursor\x18\x02 \x01(\tR\x06cursor"\xbd\x04\n\x0eEventsResponse\x121\n\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n\nrequest_id\x18\x02 \x01(\x04R\trequestId\x12.\n\x07outcome\x18\x03 \x01(\x0e2\x14.holdfast.v1.OutcomeR\x07outcome\x12(\n\x05grant\x18\x04 \x01(\x0b2\x12.holdfast.v1.GrantR\x05grant\x12,\n\x05ended\x18\x05 \x01(\x0e2\x16.holdfast.v1.EndReasonR\x05ended\x12(\n\x05cycle\x18\x06 \x01(\x0b2\x12.holdfast.v1.CycleR\x05cycle\x12\x16\n\x06detail\x18\x07 \x01(\tR\x06detail\x124\n\tdeadlines\x18\x08 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n\x05stamp\x18\t \x01(\x0b2\x12.holdfast.v1.StampR\x05stamp\x12\x16\n\x06cursor\x18\n \x01(\tR\x06cursor\x121\n\x07cluster\x18\x0b \x01(\x0b2\x17.holdfast.v1.ClusterRefR\x07cluster\x12:\n\x0bretry_after\x18\x0c \x01(\x0b2\x19.google.protobuf.DurationR\nretryAfter\x12(\n\x05error\x18\r \x01(\x0b2\x12.holdfast.v1.ErrorR\x05error*\xd9\x01\n\x10SessionEventKind\x12"\n\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n\x1aSESSION_EVENT_KIND_OUTCOME\x10\x02\x12\x1b\n\x17SESSION_EVENT_KIND_LOST\x10\x03\x12\x1c\n\x18SESSION_EVENT_KIND_ENDED\x10\x04\x12(\n$SESSION_EVENT_KIND_RELEASE_REQUESTED\x10\x052\xa6\x03\n\x0eSessionService\x12P\n\x0bOpenSession\x12\x1f.holdfast.v1.OpenSessionRequest\x1a .holdfast.v1.OpenSessionResponse\x12S\n\x0cRenewSession\x12 .holdfast.v1.RenewSessionRequest\x1a!.holdfast.v1.RenewSessionResponse\x12S\n\x0cCloseSession\x12 .holdfast.v1.CloseSessionRequest\x1a!.holdfast.v1.CloseSessionResponse\x12S\n\x0cListSessions\x12 .holdfast.v1.ListSessionsRequest\x1a!.holdfast.v1.ListSessionsResponse\x12C\n\x06Events\x12\x1a.holdfast.v1.EventsRequest\x1a\x1b.holdfast.v1.EventsResponse0\x01BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
+        errors_pb.desc(),
         types_pb.desc(),
     ],
     {

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from protobuf.wkt.google.protobuf.duration_pb import Duration
 
 
-_ClaimFields: TypeAlias = Literal["name", "mode", "permits", "take"]
+_ClaimFields: TypeAlias = Literal["name", "mode", "permits", "take", "numbered", "slots"]
 
 class Claim(Message[_ClaimFields]):
     """
@@ -49,7 +49,8 @@ class Claim(Message[_ClaimFields]):
             Total number of permits of the semaphore with this name, from 1 to 1,000,000. Setting this field
             or `take` makes the claim a claim for permits (HF-27.1). All concurrent users of the name must
             agree on the number, or the request fails with PERMITS_MISMATCH. Default: the number that the
-            policy sets for the name (HF-27.2). A response sets both fields or neither.
+            policy sets for the name (HF-27.2). An operator can override it (HF-27.11). A response sets both
+            fields or neither.
 
             ```proto
             uint32 permits = 3;
@@ -62,9 +63,23 @@ class Claim(Message[_ClaimFields]):
             ```proto
             uint32 take = 4;
             ```
+        numbered:
+            If true, the grant says in `slots` which permits it holds (HF-27.10). `take` must be at most 64.
+            Declarations ignore this field and `slots`.
+
+            ```proto
+            bool numbered = 5;
+            ```
+        slots:
+            In a request, up to 64 preferred slots, best first. It requires `numbered`, and never causes a
+            wait. In a grant, the `take` slots that it holds, in ascending order. Slots start at 0.
+
+            ```proto
+            repeated uint32 slots = 6 [packed = true];
+            ```
     """
 
-    __slots__ = ("name", "mode", "permits", "take")
+    __slots__ = ("name", "mode", "permits", "take", "numbered", "slots")
 
     if TYPE_CHECKING:
 
@@ -75,6 +90,8 @@ class Claim(Message[_ClaimFields]):
             mode: Mode | None = None,
             permits: int = 0,
             take: int = 0,
+            numbered: bool = False,
+            slots: list[int] | None = None,
         ) -> None:
             pass
 
@@ -82,6 +99,8 @@ class Claim(Message[_ClaimFields]):
         mode: Mode
         permits: int
         take: int
+        numbered: bool
+        slots: list[int]
 
 _StampFields: TypeAlias = Literal["index", "offset", "time_ms"]
 
@@ -803,7 +822,8 @@ class Outcome(Enum):
             ```
         REVOKED:
             An operator revoked the session while the request was queued. If there is no end reason, the
-            session is still open, but a new policy does not allow the request (HF-15.3).
+            session is still open, but a new policy does not allow the request (HF-15.3), or the request has
+            failed with an error (HF-4.15).
 
             ```proto
             OUTCOME_REVOKED = 8
@@ -1066,7 +1086,7 @@ class BlockerKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x17holdfast/v1/types.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto"p\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take"N\n\x05Stamp\x12\x14\n\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n\x07time_ms\x18\x03 \x01(\x03R\x06timeMs"m\n\nClusterRef\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n\x06leader\x18\x03 \x01(\tR\x06leader\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term"e\n\tDeadlines\x12\x1d\n\nsession_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n\x08lease_ms\x18\x02 \x01(\x03R\x07leaseMs\x12\x1e\n\x0bmax_hold_ms\x18\x03 \x01(\x03R\tmaxHoldMs"\xa8\x02\n\x05Grant\x12\x0e\n\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x14\n\x05depth\x18\x04 \x01(\rR\x05depth\x124\n\tdeadlines\x18\x05 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x128\n\nexpires_in\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12G\n\x11release_requested\x18\x07 \x01(\x0b2\x1a.holdfast.v1.ReleaseNoticeR\x10releaseRequested"y\n\rReleaseNotice\x12/\n\x05cause\x18\x01 \x01(\x0e2\x19.holdfast.v1.ReleaseCauseR\x05cause\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n\x0bdeadline_ms\x18\x03 \x01(\x03R\ndeadlineMs"\x83\x01\n\x06Freeze\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tprincipal\x18\x03 \x01(\tR\tprincipal\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age"\xc7\x02\n\x07Blocker\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12,\n\x04kind\x18\x03 \x01(\x0e2\x18.holdfast.v1.BlockerKindR\x04kind\x12\x1d\n\nsession_id\x18\x04 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x05 \x01(\tR\x05owner\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x12\n\x04take\x18\x14 \x01(\rR\x04take\x12\x16\n\x06reason\x18\x08 \x01(\tR\x06reason\x128\n\nexpires_in\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"\xe3\x01\n\tCycleStep\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x1c\n\tprincipal\x18\x06 \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\x07 \x01(\tR\x0fsessionMetadata"5\n\x05Cycle\x12,\n\x05steps\x18\x01 \x03(\x0b2\x16.holdfast.v1.CycleStepR\x05steps*\x9f\x01\n\x04Mode\x12\x14\n\x10MODE_UNSPECIFIED\x10\x00\x12\x19\n\x15MODE_INTENTION_SHARED\x10\x01\x12\x1c\n\x18MODE_INTENTION_EXCLUSIVE\x10\x02\x12\x0f\n\x0bMODE_SHARED\x10\x03\x12#\n\x1fMODE_SHARED_INTENTION_EXCLUSIVE\x10\x04\x12\x12\n\x0eMODE_EXCLUSIVE\x10\x05*t\n\x0eDeadlockAction\x12\x1f\n\x1bDEADLOCK_ACTION_UNSPECIFIED\x10\x00\x12\x1e\n\x1aDEADLOCK_ACTION_ABORT_WAIT\x10\x01\x12!\n\x1dDEADLOCK_ACTION_RELEASE_OWNER\x10\x02*\xf8\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n\x0fOUTCOME_GRANTED\x10\x01\x12\x12\n\x0eOUTCOME_QUEUED\x10\x02\x12\x10\n\x0cOUTCOME_HELD\x10\x03\x12\x1e\n\x1aOUTCOME_WAIT_LIMIT_REACHED\x10\x04\x12\x15\n\x11OUTCOME_CANCELLED\x10\x05\x12\x1b\n\x17OUTCOME_DEADLOCK_VICTIM\x10\x06\x12\x19\n\x15OUTCOME_SESSION_ENDED\x10\x07\x12\x13\n\x0fOUTCOME_REVOKED\x10\x08\x12\x15\n\x11OUTCOME_SUSPENDED\x10\t*\xb7\x02\n\tEndReason\x12\x1a\n\x16END_REASON_UNSPECIFIED\x10\x00\x12\x17\n\x13END_REASON_RELEASED\x10\x01\x12\x15\n\x11END_REASON_CLOSED\x10\x02\x12\x18\n\x14END_REASON_ABANDONED\x10\x03\x12\x1e\n\x1aEND_REASON_SESSION_EXPIRED\x10\x04\x12\x1c\n\x18END_REASON_LEASE_EXPIRED\x10\x05\x12\x1f\n\x1bEND_REASON_MAX_HOLD_REACHED\x10\x06\x12\x16\n\x12END_REASON_REVOKED\x10\x07\x12\x1e\n\x1aEND_REASON_DEADLOCK_VICTIM\x10\x08\x12\x17\n\x13END_REASON_RESTORED\x10\t\x12\x14\n\x10END_REASON_MOVED\x10\n*g\n\x0cReleaseCause\x12\x1d\n\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x1c\n\x18RELEASE_CAUSE_CONTENTION\x10\x01\x12\x1a\n\x16RELEASE_CAUSE_OPERATOR\x10\x02*\x94\x01\n\nGraceCause\x12\x1b\n\x17GRACE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n\x14GRACE_CAUSE_RECOVERY\x10\x01\x12\x1b\n\x17GRACE_CAUSE_NEW_CLUSTER\x10\x02\x12\x1a\n\x16GRACE_CAUSE_LOST_WRITE\x10\x03\x12\x16\n\x12GRACE_CAUSE_REVERT\x10\x04*\xcf\x01\n\x0bBlockerKind\x12\x1c\n\x18BLOCKER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x1a\n\x16BLOCKER_KIND_TOMBSTONE\x10\x02\x12\x1c\n\x18BLOCKER_KIND_DECLARATION\x10\n\x12\x17\n\x13BLOCKER_KIND_WAITER\x10\x03\x12\x17\n\x13BLOCKER_KIND_FREEZE\x10\x04\x12\x1d\n\x19BLOCKER_KIND_GRACE_PERIOD\x10\x05BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x17holdfast/v1/types.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto"\xa2\x01\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n\x08numbered\x18\x05 \x01(\x08R\x08numbered\x12\x14\n\x05slots\x18\x06 \x03(\rR\x05slots"N\n\x05Stamp\x12\x14\n\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n\x07time_ms\x18\x03 \x01(\x03R\x06timeMs"m\n\nClusterRef\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n\x06leader\x18\x03 \x01(\tR\x06leader\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term"e\n\tDeadlines\x12\x1d\n\nsession_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n\x08lease_ms\x18\x02 \x01(\x03R\x07leaseMs\x12\x1e\n\x0bmax_hold_ms\x18\x03 \x01(\x03R\tmaxHoldMs"\xa8\x02\n\x05Grant\x12\x0e\n\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x14\n\x05depth\x18\x04 \x01(\rR\x05depth\x124\n\tdeadlines\x18\x05 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x128\n\nexpires_in\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12G\n\x11release_requested\x18\x07 \x01(\x0b2\x1a.holdfast.v1.ReleaseNoticeR\x10releaseRequested"y\n\rReleaseNotice\x12/\n\x05cause\x18\x01 \x01(\x0e2\x19.holdfast.v1.ReleaseCauseR\x05cause\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n\x0bdeadline_ms\x18\x03 \x01(\x03R\ndeadlineMs"\x83\x01\n\x06Freeze\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tprincipal\x18\x03 \x01(\tR\tprincipal\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age"\xc7\x02\n\x07Blocker\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12,\n\x04kind\x18\x03 \x01(\x0e2\x18.holdfast.v1.BlockerKindR\x04kind\x12\x1d\n\nsession_id\x18\x04 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x05 \x01(\tR\x05owner\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x12\n\x04take\x18\x14 \x01(\rR\x04take\x12\x16\n\x06reason\x18\x08 \x01(\tR\x06reason\x128\n\nexpires_in\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"\xe3\x01\n\tCycleStep\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x1c\n\tprincipal\x18\x06 \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\x07 \x01(\tR\x0fsessionMetadata"5\n\x05Cycle\x12,\n\x05steps\x18\x01 \x03(\x0b2\x16.holdfast.v1.CycleStepR\x05steps*\x9f\x01\n\x04Mode\x12\x14\n\x10MODE_UNSPECIFIED\x10\x00\x12\x19\n\x15MODE_INTENTION_SHARED\x10\x01\x12\x1c\n\x18MODE_INTENTION_EXCLUSIVE\x10\x02\x12\x0f\n\x0bMODE_SHARED\x10\x03\x12#\n\x1fMODE_SHARED_INTENTION_EXCLUSIVE\x10\x04\x12\x12\n\x0eMODE_EXCLUSIVE\x10\x05*t\n\x0eDeadlockAction\x12\x1f\n\x1bDEADLOCK_ACTION_UNSPECIFIED\x10\x00\x12\x1e\n\x1aDEADLOCK_ACTION_ABORT_WAIT\x10\x01\x12!\n\x1dDEADLOCK_ACTION_RELEASE_OWNER\x10\x02*\xf8\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n\x0fOUTCOME_GRANTED\x10\x01\x12\x12\n\x0eOUTCOME_QUEUED\x10\x02\x12\x10\n\x0cOUTCOME_HELD\x10\x03\x12\x1e\n\x1aOUTCOME_WAIT_LIMIT_REACHED\x10\x04\x12\x15\n\x11OUTCOME_CANCELLED\x10\x05\x12\x1b\n\x17OUTCOME_DEADLOCK_VICTIM\x10\x06\x12\x19\n\x15OUTCOME_SESSION_ENDED\x10\x07\x12\x13\n\x0fOUTCOME_REVOKED\x10\x08\x12\x15\n\x11OUTCOME_SUSPENDED\x10\t*\xb7\x02\n\tEndReason\x12\x1a\n\x16END_REASON_UNSPECIFIED\x10\x00\x12\x17\n\x13END_REASON_RELEASED\x10\x01\x12\x15\n\x11END_REASON_CLOSED\x10\x02\x12\x18\n\x14END_REASON_ABANDONED\x10\x03\x12\x1e\n\x1aEND_REASON_SESSION_EXPIRED\x10\x04\x12\x1c\n\x18END_REASON_LEASE_EXPIRED\x10\x05\x12\x1f\n\x1bEND_REASON_MAX_HOLD_REACHED\x10\x06\x12\x16\n\x12END_REASON_REVOKED\x10\x07\x12\x1e\n\x1aEND_REASON_DEADLOCK_VICTIM\x10\x08\x12\x17\n\x13END_REASON_RESTORED\x10\t\x12\x14\n\x10END_REASON_MOVED\x10\n*g\n\x0cReleaseCause\x12\x1d\n\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x1c\n\x18RELEASE_CAUSE_CONTENTION\x10\x01\x12\x1a\n\x16RELEASE_CAUSE_OPERATOR\x10\x02*\x94\x01\n\nGraceCause\x12\x1b\n\x17GRACE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n\x14GRACE_CAUSE_RECOVERY\x10\x01\x12\x1b\n\x17GRACE_CAUSE_NEW_CLUSTER\x10\x02\x12\x1a\n\x16GRACE_CAUSE_LOST_WRITE\x10\x03\x12\x16\n\x12GRACE_CAUSE_REVERT\x10\x04*\xcf\x01\n\x0bBlockerKind\x12\x1c\n\x18BLOCKER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x1a\n\x16BLOCKER_KIND_TOMBSTONE\x10\x02\x12\x1c\n\x18BLOCKER_KIND_DECLARATION\x10\n\x12\x17\n\x13BLOCKER_KIND_WAITER\x10\x03\x12\x17\n\x13BLOCKER_KIND_FREEZE\x10\x04\x12\x1d\n\x19BLOCKER_KIND_GRACE_PERIOD\x10\x05BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
     ],
