@@ -23,15 +23,17 @@ type Grant struct {
 	Token   int64
 	Session uint64
 	Owner   string
-	Claims  map[string]string // explicit claims: mode by lock name
-	Permits map[string]uint32 // permits taken, by lock name
-	Parents []int64           // IDs of the grants in which it is nested (HF-5.4)
+	Claims  map[string]string   // explicit claims: mode by lock name
+	Permits map[string]uint32   // permits taken, by lock name
+	Slots   map[string][]uint32 // of numbered permits, by lock name
+	Parents []int64             // IDs of the grants in which it is nested (HF-5.4)
 }
 
 func (g *Grant) addClaim(c *v1.Claim) {
 	if g.Permits == nil {
-		g.Permits = map[string]uint32{}
+		g.Permits, g.Slots = map[string]uint32{}, map[string][]uint32{}
 	}
+	g.Slots[c.GetName()] = c.GetSlots()
 	g.Claims[c.GetName()], g.Permits[c.GetName()] = ModeName(c.GetMode()), c.GetTake()
 }
 
@@ -216,16 +218,22 @@ func (h *History) grantLocked(e *v1.WatchLocksResponse) {
 	h.checkConflictsLocked(g, nil)
 	for _, c := range e.GetClaims() {
 		if c.GetTake() > 0 {
-			h.checkPermitsLocked(c)
+			h.checkPermitsLocked(g.ID, c)
 		}
 	}
 }
 
-// checkPermitsLocked checks that the semaphore of a granted claim is not exceeded.
-func (h *History) checkPermitsLocked(c *v1.Claim) {
+// checkPermitsLocked checks that the semaphore of a granted claim is not exceeded, and that no other
+// grant has its slots.
+func (h *History) checkPermitsLocked(grant int64, c *v1.Claim) {
 	held := uint32(0)
 	for _, g := range h.held.grants {
 		held += g.Permits[c.GetName()]
+		for _, slot := range g.Slots[c.GetName()] {
+			if g.ID != grant && slices.Contains(c.GetSlots(), slot) {
+				h.addViolationLocked("grants %d and %d both hold slot %d of %s (HF-27.10)", g.ID, grant, slot, c.GetName())
+			}
+		}
 	}
 	if held > c.GetPermits() {
 		h.addViolationLocked("%d of the %d permits of %s are held (HF-27.3)", held, c.GetPermits(), c.GetName())
@@ -245,6 +253,7 @@ func (h *History) convertLocked(e *v1.WatchLocksResponse) {
 		if c.GetMode() == v1.Mode_MODE_UNSPECIFIED {
 			delete(g.Claims, c.GetName())
 			delete(g.Permits, c.GetName())
+			delete(g.Slots, c.GetName())
 			continue
 		}
 		g.Claims[c.GetName()] = ModeName(c.GetMode())
@@ -281,6 +290,16 @@ func (h *History) Issued(grant, token int64) bool {
 	defer h.mu.Unlock()
 	newest, ok := h.issued[grant]
 	return ok && token <= newest || h.hasGap
+}
+
+// Lost reports whether a grant with this token has expired or was revoked.
+func (h *History) Lost(token int64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.ContainsFunc(h.events, func(e *v1.WatchLocksResponse) bool {
+		return e.GetToken() == token &&
+			(e.GetKind() == v1.LockEventKind_LOCK_EVENT_KIND_EXPIRED || e.GetKind() == v1.LockEventKind_LOCK_EVENT_KIND_REVOKED)
+	})
 }
 
 // WaitForGrant blocks until the history includes a grant issued at the given log index, or has been

@@ -14,6 +14,10 @@ func granted(id, token int64, session uint64, claims ...*v1.Claim) *v1.WatchLock
 
 func claim(name string, mode v1.Mode) *v1.Claim { return &v1.Claim{Name: name, Mode: mode} }
 
+func numbered(slots ...uint32) *v1.Claim {
+	return &v1.Claim{Name: "a", Mode: v1.Mode_MODE_INTENTION_EXCLUSIVE, Permits: 4, Take: uint32(len(slots)), Numbered: true, Slots: slots}
+}
+
 const (
 	x = v1.Mode_MODE_EXCLUSIVE
 	s = v1.Mode_MODE_SHARED
@@ -33,6 +37,8 @@ func TestHistoryDetectsViolations(t *testing.T) {
 		"reader and writer":         {[]*v1.WatchLocksResponse{granted(1, 1, 1, claim("a", x)), granted(2, 2, 2, claim("a", s))}, "conflict on a ("},
 		"below an exclusive holder": {[]*v1.WatchLocksResponse{granted(1, 1, 1, claim("a", x)), granted(2, 2, 2, claim("a/b/c", s))}, "conflict on a ("},
 		"decreasing token":          {[]*v1.WatchLocksResponse{granted(5, 5, 1, claim("a", x)), granted(4, 4, 2, claim("b", x))}, "token 4 was issued after token 5"},
+		"distinct slots":            {[]*v1.WatchLocksResponse{granted(1, 1, 1, numbered(0, 2)), granted(2, 2, 2, numbered(1))}, ""},
+		"shared slot":               {[]*v1.WatchLocksResponse{granted(1, 1, 1, numbered(0, 2)), granted(2, 2, 2, numbered(2))}, "both hold slot 2"},
 		"re-entry with a different token": {[]*v1.WatchLocksResponse{granted(1, 1, 1, claim("a", x)), granted(1, 2, 1, claim("a", x))},
 			"changed its token"},
 	} {

@@ -40,8 +40,9 @@ func (ex *execution) sendAcquire(a *actor, v *value, s *scenario.Step) error {
 		MaxHoldMs: millis(s, "max-hold"), LockDelayMs: millis(s, "lock-delay"),
 		ReleaseOwner: s.Opt("release-owner") != "", Background: s.Opt("background") != "", Reentrant: s.Opt("reentrant") != "",
 		Metadata: s.Opt("meta"),
-		Owner:    s.Opt("owner"), MinHoldMs: millis(s, "min-hold"), NotifyContention: s.Opt("notify") != "", Job: s.Opt("declaration")}
-	for text := range strings.FieldsFuncSeq(s.Opt("declares"), func(r rune) bool { return r == ',' }) {
+		Owner:    s.Opt("owner"), MinHoldMs: millis(s, "min-hold"), NotifyContention: s.Opt("notify") != "", Job: s.Opt("declaration"),
+		Items: commaList(s.Opt("items"))}
+	for _, text := range commaList(s.Opt("declares")) {
 		q.Declared = append(q.Declared, claimOf(text))
 	}
 	for option, field := range map[string]*string{"parent": &q.Parent, "inside": &q.Inside} {
@@ -66,8 +67,20 @@ func (ex *execution) sendAcquire(a *actor, v *value, s *scenario.Step) error {
 		n32 := int32(n)
 		q.Priority = &n32
 	}
+	var preferred []uint32
+	for _, text := range commaList(s.Opt("prefer")) {
+		slot, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return err
+		}
+		preferred = append(preferred, uint32(slot))
+	}
 	for _, name := range s.Args {
-		q.Claims = append(q.Claims, claimOf(name))
+		c := claimOf(name)
+		if c.GetTake() > 0 {
+			c.Numbered, c.PreferSlots = s.Opt("numbered") != "", preferred
+		}
+		q.Claims = append(q.Claims, c)
 	}
 	v.pending = a.driver.Send(&pb.Command{Line: ex.threadName(a, s.Thread), Action: &pb.Command_Acquire{Acquire: q}})
 	return nil

@@ -64,8 +64,13 @@ func (ex *execution) step(s *scenario.Step) error {
 		if err != nil {
 			return err
 		}
-		_, err = ex.call(a, &pb.Command{Action: &pb.Command_Proceed{Proceed: &pb.Proceed{Command: v.pending.ID}}})
+		proceed := &pb.Proceed{Command: v.pending.ID, Fail: s.Opt("fail") != ""}
+		_, err = ex.call(a, &pb.Command{Action: &pb.Command_Proceed{Proceed: proceed}})
 		return err
+	case "group", "lead", "under":
+		return ex.startWork(a, s)
+	case "proclaim":
+		return ex.proclaim(a, s)
 	case "fence":
 		return ex.fence(a, s)
 	case "extra":
@@ -104,7 +109,7 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 	}
 	a.link.RedirectTo(s.Opt("redirect-to"))
 	o := &pb.Open{Client: a.client, Flavor: a.variant.Flavor, Endpoints: a.link.URLs(nodes),
-		Namespace: ex.env.Namespace, Metadata: a.metadata(), TrustedHosts: strings.Fields(strings.ReplaceAll(s.Opt("trusted-hosts"), ",", " "))}
+		Namespace: ex.env.Namespace, Metadata: a.metadata(), TrustedHosts: commaList(s.Opt("trusted-hosts"))}
 	if s.Opt("dns") != "" {
 		o.Endpoints = []string{a.link.NamedURL()}
 	}
@@ -199,6 +204,10 @@ func (ex *execution) expectLosses(a *actor) {
 			v.lossExpected = true
 		}
 	}
+}
+
+func commaList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
 }
 
 func millis(s *scenario.Step, name string) *uint32 {
@@ -385,7 +394,7 @@ func (ex *execution) check(s *scenario.Step) error {
 func (ex *execution) read(a *actor, s *scenario.Step) error {
 	kinds := map[string]pb.LookKind{"lock": pb.LookKind_LOOK_KIND_LOCK, "locks": pb.LookKind_LOOK_KIND_LOCKS,
 		"sessions": pb.LookKind_LOOK_KIND_SESSIONS, "explain": pb.LookKind_LOOK_KIND_EXPLAIN,
-		"leader": pb.LookKind_LOOK_KIND_LEADER, "session": pb.LookKind_LOOK_KIND_SESSION}
+		"leader": pb.LookKind_LOOK_KIND_LEADER, "session": pb.LookKind_LOOK_KIND_SESSION, "candidates": pb.LookKind_LOOK_KIND_CANDIDATES}
 	l := &pb.Look{Client: a.client, Kind: kinds[s.Args[0]], Stale: s.Opt("stale") != ""}
 	if l.GetKind() == 0 {
 		return fmt.Errorf("unknown read type %q: must be one of %s", s.Args[0], strings.Join(slices.Sorted(maps.Keys(kinds)), ", "))

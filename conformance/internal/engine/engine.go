@@ -50,6 +50,7 @@ type execution struct {
 	ctx      context.Context
 
 	history      *checker.History
+	functions    checker.Functions
 	actors       map[string]*actor
 	vars         map[string]*value
 	resources    map[string]fencedResource // simulated fenced resources, by name

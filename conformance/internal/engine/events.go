@@ -89,14 +89,24 @@ func (ex *execution) expectEvent(s *scenario.Step) error {
 		}()
 	}
 	var failure error
-	e := v.awaitEvent(ctx, func(e *pb.Event) bool {
-		var match bool
-		match, failure = ex.matchEvent(e, w)
-		return match || failure != nil
-	})
+	var e *receivedEvent
+	for range max(1, w.Count) {
+		e = v.awaitEvent(ctx, func(e *pb.Event) bool {
+			var match bool
+			match, failure = ex.matchEvent(e, w)
+			return match || failure != nil
+		})
+		if e == nil || failure != nil {
+			break
+		}
+	}
 	switch {
 	case failure != nil:
 		return failure
+	case e == nil && v.result().GetReason() == "UNSUPPORTED":
+		return UnsupportedError{v.actor.variant}
+	case e == nil && v.result() != nil && v.state == nil:
+		return fmt.Errorf("the stream ended with %s; received%s", resultText(v.result()), v.eventsText())
 	case e == nil && v.pending != nil && v.state == nil:
 		return fmt.Errorf("no matching event within %s; received%s", timeout, v.eventsText())
 	case e == nil:
@@ -113,10 +123,29 @@ func (ex *execution) expectEvent(s *scenario.Step) error {
 	if err := ex.checkRows(v.consumedRows(), s.Want[1:]); err != nil {
 		return err
 	}
+	if w.Bind != "" {
+		if err := ex.bindGrant(ctx, w.Bind, e.GetRow()); err != nil {
+			return err
+		}
+	}
 	bounds := map[string]string{"after": "0s"} // the event must not precede start-timer
 	maps.Copy(bounds, w.Conds)
 	delete(bounds, "within") // counts from the start of the step, and was enforced above
 	return ex.checkTiming(e.at.Sub(ex.timerStart), bounds)
+}
+
+// result returns the result of the variable's command, or nil if there is none yet.
+func (v *value) result() *pb.Result {
+	if v.pending == nil {
+		return nil
+	}
+	select {
+	case <-v.pending.Done():
+		r, _ := v.pending.Result()
+		return r
+	default:
+		return nil
+	}
 }
 
 // consumedRows returns the items of a stream up to and including the last one that a step matched.

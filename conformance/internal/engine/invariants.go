@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/checker"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -86,6 +87,7 @@ func (ex *execution) checkNotHeld(ctx context.Context, v *value, e *v1.WatchLock
 // finish closes all clients and checks the invariants that apply to every case.
 func (ex *execution) finish() error {
 	var errs []error
+	ex.functions.Seal(time.Now()) // the clients will release their locks without waiting for their functions
 	for _, a := range ex.actors {
 		ex.expectFutureLosses(a)
 		for _, r := range a.link.Unapplied() { // the case did not test what it meant to
@@ -132,7 +134,8 @@ func (ex *execution) finish() error {
 			}
 		}
 	}
-	for _, text := range append(ex.history.Violations(), ex.violations...) {
+	overlaps := ex.functions.Violations(func(f checker.Function) bool { return ex.history.Lost(f.Token) })
+	for _, text := range slices.Concat(ex.history.Violations(), overlaps, ex.violations) {
 		errs = append(errs, errors.New(text))
 	}
 	return errors.Join(errs...)

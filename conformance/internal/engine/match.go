@@ -64,6 +64,14 @@ func claimsText(h *pb.Handle) string {
 	return strings.Join(claims, ",")
 }
 
+func slotsText(h *pb.Handle) string {
+	var slots []string
+	for _, slot := range h.GetSlots() {
+		slots = append(slots, fmt.Sprint(slot))
+	}
+	return strings.Join(slots, ",")
+}
+
 func rowText(r *pb.Row) string {
 	cells := r.GetCells()
 	var parts []string
@@ -117,7 +125,7 @@ func isTimeBound(name string) bool { return name == "within" || name == "after" 
 
 // isRowType reports whether an expected outcome refers to rows.
 func isRowType(outcome string) bool {
-	return slices.Contains([]string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "row"}, outcome)
+	return slices.Contains([]string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "candidate", "row"}, outcome)
 }
 
 func isReason(outcome string) bool { return outcome == strings.ToUpper(outcome) }
@@ -150,6 +158,7 @@ func (ex *execution) checkConditions(r *pb.Result, conds map[string]string) erro
 		"at-risk": strconv.FormatBool(r.GetHandle().GetAtRisk()), "has-retry-after": strconv.FormatBool(f.GetRetryAfterMs() > 0),
 		"release-cause": r.GetHandle().GetReleaseCause(), "release-reason": r.GetHandle().GetReleaseReason(),
 		"has-revoke-deadline": strconv.FormatBool(r.GetHandle().GetRevokeInMs() > 0),
+		"slots":               slotsText(r.GetHandle()), "item": r.GetHandle().GetItem(),
 	}
 	for _, name := range slices.Sorted(maps.Keys(conds)) {
 		if isTimeBound(name) {

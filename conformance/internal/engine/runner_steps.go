@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
@@ -316,7 +315,7 @@ func (ex *execution) selectNodes(target string) ([]*servers.Node, error) {
 // nodeNames expands a comma-separated list of node names, "leader" and "followers". It returns nil
 // for an empty list.
 func (ex *execution) nodeNames(option string) (names []string, _ error) {
-	for _, name := range strings.FieldsFunc(option, func(r rune) bool { return r == ',' }) {
+	for _, name := range commaList(option) {
 		if name != "leader" && name != "followers" {
 			names = append(names, name)
 			continue

@@ -257,10 +257,12 @@ func (id *identity) setQuota(ctx context.Context, s *scenario.Step) error {
 }
 
 func (id *identity) addLockPolicy(ctx context.Context, namespace string, s *scenario.Step) error {
-	permits, _ := strconv.Atoi(s.Opt("permits")) // the parser has checked both numbers
+	permits, _ := strconv.Atoi(s.Opt("permits")) // the parser has checked the numbers
 	rank, _ := strconv.Atoi(s.Opt("rank"))
+	resize, _ := strconv.Atoi(s.Opt("resize"))
+	id.policy.Locks = slices.DeleteFunc(id.policy.Locks, func(p *v1.LockPolicy) bool { return p.GetPrefix() == s.Args[1] })
 	id.policy.Locks = append(id.policy.Locks, &v1.LockPolicy{Namespace: namespace, Prefix: s.Args[1],
-		Permits: uint32(permits), Rank: uint32(rank), Ordering: s.Opt("ordering")})
+		Permits: uint32(permits), Resize: uint32(resize), Rank: uint32(rank), Ordering: s.Opt("ordering")})
 	return id.applyPolicy(ctx)
 }
 

@@ -74,7 +74,7 @@ func (s *Step) Opt(name string) string { return s.Opts[name] }
 
 // hasRealTimeLimit reports whether a slow machine can fail the step, or later ones, at any time scale.
 func (s *Step) hasRealTimeLimit() bool {
-	return s.Opt("ttl") != "" || s.Opt("call-timeout") != "" || s.Opt("lease") != "" || s.Opt("max-hold") != "" ||
+	return s.Opt("ttl") != "" || s.Opt("call-timeout") != "" || s.Opt("lease") != "" || s.Opt("max-hold") != "" || s.Verb == "under" ||
 		slices.ContainsFunc(s.Want, func(w Want) bool { return w.Conds["before"] != "" })
 }
 

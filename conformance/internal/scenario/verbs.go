@@ -25,12 +25,15 @@ type verb struct {
 
 var (
 	acquireOpts = []string{"wait", "deadline", "priority", "lease", "max-hold", "lock-delay", "release-owner",
-		"background", "reentrant", "inside", "meta", "parent", "owner", "min-hold", "notify", "declaration", "declares"}
-	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader"}
+		"background", "reentrant", "inside", "meta", "parent", "owner", "min-hold", "notify", "declaration", "declares",
+		"numbered", "prefer", "items"}
+	workOpts     = []string{"meta", "linger", "reenter"}
+	workOutcomes = []string{"pending", "queued"}
+	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "candidate"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
 		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after", "throttle-time",
-		"min-hold", "revoke-after", "grace", "timeout"}
-	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank"}
+		"min-hold", "revoke-after", "grace", "timeout", "linger"}
+	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank", "resize"}
 )
 
 // verbs defines the scenario language. Keep CASES.md in sync with it.
@@ -65,20 +68,29 @@ var verbs = map[string]verb{
 	"check": {usage: "A: check $h -> held | lost | released", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", hasOutcome: true,
 		outcomes: []string{"held", "lost", "released"}},
 	"cancel": {usage: "A: cancel $w", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$"},
-	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | leader NAME | session -> rows",
+	"read": {usage: "A: read lock NAME | locks PREFIX | sessions | explain NAME | leader NAME | candidates NAME | session -> rows",
 		actor: true, minArgs: 1, maxArgs: 2, opts: []string{"stale", "page", "times"}, hasOutcome: true, canFail: true,
 		outcomes: append([]string{"ok"}, rowTypes...)},
 	"watch": {usage: "A: watch PREFIX [cursor=] -> stream $s", actor: true, maxArgs: 1, opts: []string{"cursor"}, hasOutcome: true,
 		outcomes: []string{"stream"}},
 	"observe": {usage: "A: observe NAME -> stream $s", actor: true, minArgs: 1, maxArgs: 1, hasOutcome: true, outcomes: []string{"stream"}},
 	"run":     {usage: "A: run NAME... -> stepped $r", actor: true, minArgs: 1, maxArgs: -1, hasOutcome: true, outcomes: []string{"stepped"}},
-	"proceed": {usage: "A: proceed $r", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$"},
+	"proceed": {usage: "A: proceed $r [fail]", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", opts: []string{"fail"}},
+	"group": {usage: "A: group NAME PARTITIONS [meta=] [linger=] [reenter=] -> pending $g | queued $g | REASON", actor: true,
+		minArgs: 2, maxArgs: 2, opts: workOpts, hasOutcome: true, canFail: true, outcomes: workOutcomes},
+	"lead": {usage: "A: lead NAME [meta=] [linger=] [reenter=] -> pending $l | queued $l | REASON", actor: true,
+		minArgs: 1, maxArgs: 1, opts: workOpts, hasOutcome: true, canFail: true, outcomes: workOutcomes},
+	"under": {usage: "A: under GRANT-SESSION [linger=] [reenter=] -> pending $u | REASON", actor: true,
+		minArgs: 1, maxArgs: 1, opts: workOpts, hasOutcome: true, canFail: true, outcomes: workOutcomes},
+	"proclaim": {usage: "A: proclaim $h VALUE -> ok", actor: true, minArgs: 2, maxArgs: 2, firstArg: "$",
+		hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
 	"fence": {usage: "A: fence RESOURCE TOKEN [read] -> ok | STALE", actor: true, minArgs: 2, maxArgs: 2, opts: []string{"read"},
 		hasOutcome: true, canFail: true, outcomes: []string{"ok"}},
 	"extra": {usage: "A: extra NAME [$h] -> row cell=value", actor: true, minArgs: 1, maxArgs: 2, hasOutcome: true, canFail: true,
 		outcomes: []string{"row", "ok"}},
-	"sees": {usage: "A: sees $h -> lost | at-risk | ended | release-requested, or A: sees $s -> event kind=... | leader value=...", actor: true,
-		minArgs: 1, maxArgs: 1, firstArg: "$", hasOutcome: true, outcomes: []string{"lost", "at-risk", "ended", "release-requested", "event", "leader"}},
+	"sees": {usage: "A: sees $h -> lost | at-risk | ended | release-requested, or A: sees $s -> event kind=... | leader value=... | " +
+		"started $p | stopped", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", hasOutcome: true,
+		outcomes: []string{"lost", "at-risk", "ended", "release-requested", "event", "leader", "started", "stopped"}},
 
 	"await": {usage: "await $w -> granted $h | ok | REASON [within=] [after=]", minArgs: 1, maxArgs: 1, firstArg: "$", hasOutcome: true,
 		canFail: true, outcomes: []string{"granted", "ok", "stepped"}},
@@ -133,8 +145,9 @@ var verbs = map[string]verb{
 	"cert":          {usage: "cert A [ttl=] [every=] [key-only]", minArgs: 1, maxArgs: 1, opts: []string{"ttl", "every", "key-only"}},
 	"trust":         {usage: "trust A cluster|other", minArgs: 2, maxArgs: 2},
 	"allow":         {usage: "allow A [PREFIX...]", minArgs: 1, maxArgs: -1},
-	"lock-policy":   {usage: "lock-policy A PREFIX [permits=] [rank=] [ordering=]", minArgs: 2, maxArgs: 2, opts: []string{"permits", "rank", "ordering"}},
-	"quota":         {usage: "quota A [max-grants=] [rate=] [burst=]", minArgs: 1, maxArgs: 1, opts: []string{"max-grants", "rate", "burst"}},
+	"lock-policy": {usage: "lock-policy A PREFIX [permits=] [resize=] [rank=] [ordering=]", minArgs: 2, maxArgs: 2,
+		opts: []string{"permits", "resize", "rank", "ordering"}},
+	"quota": {usage: "quota A [max-grants=] [rate=] [burst=]", minArgs: 1, maxArgs: 1, opts: []string{"max-grants", "rate", "burst"}},
 }
 
 // processVerbs disrupt a driver if their argument is an actor, and the cluster otherwise.
