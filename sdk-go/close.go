@@ -22,8 +22,8 @@ func ReleaseLocks() CloseOption { return func(c *closeConfig) { c.release = true
 // Close waits for the client's locks to be released, and then closes its session (HF-11.9).
 //
 // New and waiting acquires fail with [ErrClosed], except those made under a lock that is still held.
-// Watches end, and the function of [Election.Lead] is cancelled. Renewals and other calls continue
-// until the wait is over. Detached grants are not affected.
+// Watches end, and the functions of [Election.Lead] and [Group.Run] are cancelled. Renewals and other calls
+// continue until the wait is over. Detached grants are not affected, but [Client.Under] then reports its grant as lost.
 //
 // Close waits until the deadline of ctx, or for 10s if there is none. It ignores the cancellation of
 // ctx, so a deferred Close works with the context that a signal has cancelled. It does not wait for

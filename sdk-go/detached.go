@@ -62,7 +62,7 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 	for failures := 1; ; failures++ {
 		resp, err := c.acquireSessionless(ctx, l, cfg)
 		if err != nil && (!endedByMove(err) || cfg.nonce != "") {
-			return nil, err
+			return nil, orParentLoss(err, l.label())
 		}
 		out := session.Refusal{Label: l.label(), Outcome: resp.GetOutcome(), Ended: resp.GetEnded(), Cycle: resp.GetCycle(),
 			Detail: resp.GetDetail(), RetryAfter: resp.GetRetryAfter().AsDuration()}
@@ -71,7 +71,7 @@ func (c *Client) AcquireDetached(ctx context.Context, lock Lockable, opts ...Det
 		}
 		switch {
 		case out.Outcome == v1.Outcome_OUTCOME_GRANTED:
-			return detachedFromProto(resp, l.label())
+			return c.acceptDetached(ctx, l, resp)
 		case err != nil, out.Ended == v1.EndReason_END_REASON_MOVED && cfg.nonce == "": // continue at the new home
 		case out.Outcome == v1.Outcome_OUTCOME_CANCELLED && cfg.nonce == "":
 		case outcomeFromProto(out.Outcome).endsWaitLimit() && cfg.nonce == "" && !cfg.HasLimit:
@@ -116,13 +116,19 @@ func (c *Client) acquireSessionless(ctx context.Context, l *request, cfg acquire
 	return resp, err
 }
 
-func detachedFromProto(resp *v1.AcquireResponse, label string) (*Detached, error) {
+// acceptDetached returns the grant in resp, or releases it if it lacks the slots that l asks for.
+func (c *Client) acceptDetached(ctx context.Context, l *request, resp *v1.AcquireResponse) (*Detached, error) {
 	if resp.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED {
 		return nil, &Error{Reason: ErrNotHolder, Ended: endReasonFromProto(resp.GetEnded()),
-			Message: fmt.Sprintf("%s: the grant for this nonce has already ended", label),
+			Message: fmt.Sprintf("%s: the grant for this nonce has already ended", l.label()),
 			Hint:    "acquire with another nonce"}
 	}
-	return &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: resp.GetSessionId()}, nil
+	d := &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: resp.GetSessionId()}
+	if err := checkSlots(l.claims, session.ClaimsFromProto(resp.GetGrant().GetClaims())); err != nil {
+		_, _ = c.ReleaseDetached(ctx, d.Ref()) // on failure, the grant expires with its TTL
+		return nil, err
+	}
+	return d, nil
 }
 
 // RenewDetached restarts the TTL of a detached grant.
@@ -130,17 +136,26 @@ func detachedFromProto(resp *v1.AcquireResponse, label string) (*Detached, error
 // It returns [ErrSessionExpired] if the grant has ended. It returns [ErrSessionNotFound] or
 // [ErrNotHolder] if ref is wrong, ended long ago, or is outside the client's namespace (HF-5.3).
 func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, error) {
-	req := &v1.RenewRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace}
-	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
-		Limiter: transport.DetachedLimiter, Timeout: transport.AttemptTimeout}
-	resp, err := callSessionless(ctx, c, opts, fmt.Sprintf("renew grant %s", ref),
-		func(ctx context.Context, svc *transport.Services) (*v1.RenewResponse, error) {
-			return svc.Lock().Renew(ctx, req)
-		})
+	resp, _, err := c.renewGrant(ctx, ref, 0)
 	if err != nil {
 		return nil, err
 	}
 	return &Detached{GrantInfo: grantFromProto(resp.GetGrant()), SessionID: ref.SessionID}, nil
+}
+
+// renewGrant renews a grant of any session, and returns the timing of the attempt that succeeded. Unless maxAttempt
+// is 0, it caps the timeout of each attempt.
+func (c *Client) renewGrant(ctx context.Context, ref GrantRef, maxAttempt time.Duration) (*v1.RenewResponse, transport.Timing, error) {
+	req := &v1.RenewRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace}
+	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true, Limiter: transport.DetachedLimiter,
+		Timeout: min(transport.AttemptTimeout, cmp.Or(maxAttempt, maxTimeout)), MaxTimeout: maxAttempt}
+	var sent time.Duration
+	resp, err := callSessionless(ctx, c, opts, fmt.Sprintf("renew grant %s", ref),
+		func(ctx context.Context, svc *transport.Services) (*v1.RenewResponse, error) {
+			sent = c.cfg.clock.Now()
+			return svc.Lock().Renew(ctx, req)
+		})
+	return resp, transport.Timing{Sent: sent, RTT: c.cfg.clock.Now() - sent}, err
 }
 
 // ReleaseDetached releases a detached grant and returns its remaining re-entry depth. Retries are

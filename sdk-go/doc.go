@@ -44,6 +44,11 @@
 // To enter a held lock, use [Client.ReentrantLock], [WithParent] or [WithOwner]. To wait until the
 // block has ended, use [InBackground]. [Client.Run] retries a function after a deadlock.
 //
+// # Coordination
+//
+// A [Pool] hands out any free item of a list, a [Group] divides partitions among processes, and an
+// [Election] chooses one leader. [Client.Under] works under a lock that another process acquired.
+//
 // # Errors and retries
 //
 // A failed call returns an [*Error], or a [*LostError] if the lock was lost. Match them with

@@ -3,9 +3,12 @@ package holdfast
 import (
 	"context"
 	"errors"
-	"iter"
+	"fmt"
 	"slices"
 	"sync"
+	"unicode/utf8"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // Election elects one leader among the candidates that campaign under a name. The leader is the
@@ -18,6 +21,7 @@ type Election struct {
 
 	mu     sync.Mutex
 	handle *Handle // from the last successful Campaign; nil after Resign
+	term   *Handle // of the newest function of Lead that is running; may be nil
 	// candidacy is shared by the campaigns since the last Resign, which cancels it. It is nil until the first.
 	candidacy context.Context
 	withdraw  context.CancelFunc
@@ -25,9 +29,10 @@ type Election struct {
 
 // Leader describes the leader of an election.
 type Leader struct {
-	Value     string // the value passed to Campaign
+	Value     string // the value passed to Campaign, Lead or Proclaim
 	Token     int64  // fencing token; increases with each new leader
 	SessionID uint64
+	Vacant    bool // the leader has gone and has no successor yet; only Observe sets it, and the other fields are then zero
 }
 
 // Election returns the election with the given name. The options apply to each Campaign.
@@ -88,61 +93,73 @@ func (e *Election) Resign(ctx context.Context) error {
 	return h.Release(ctx)
 }
 
+// Proclaim replaces the value that this Election publishes as the leader, after Campaign or inside the function
+// of Lead. The token stays the same, and a lease is renewed (HF-5.7). The next term of Lead starts with the value
+// that was passed to Lead.
+//
+// Proclaim returns a [*LostError] if the term was lost, and [ErrNotHolder] if there is none.
+func (e *Election) Proclaim(ctx context.Context, value string) error {
+	if !utf8.ValidString(value) {
+		return invalidUTF8Error(ErrInvalidArgument, "metadata")
+	}
+	if len(value) > maxMetadataBytes {
+		return &Error{Reason: ErrInvalidArgument, Field: "metadata", Limit: "4 KiB",
+			Message: fmt.Sprintf("metadata: %d bytes exceed the limit of %d", len(value), maxMetadataBytes)}
+	}
+	h, err := e.leadership()
+	if err != nil {
+		return err
+	}
+	err = h.ref.Renew(ctx, &session.Options{Metadata: value, SetMetadata: true}, traceContextOf(ctx))
+	if err != nil && h.loss() != nil {
+		return h.loss()
+	}
+	return sessionError(ctx, err)
+}
+
+// leadership returns the handle with which e leads.
+func (e *Election) leadership() (*Handle, error) {
+	e.mu.Lock()
+	handles := []*Handle{e.term, e.handle}
+	e.mu.Unlock()
+	handles = slices.DeleteFunc(handles, func(h *Handle) bool { return h == nil })
+	if i := slices.IndexFunc(handles, func(h *Handle) bool { return h.Check() == nil }); i >= 0 {
+		return handles[i], nil
+	}
+	if err := firstLoss(handles); err != nil {
+		return nil, err
+	}
+	return nil, &Error{Reason: ErrNotHolder, Message: e.name + ": this candidate is not the leader"}
+}
+
 // Leader returns the current leader. ok is false if there is none.
 func (e *Election) Leader(ctx context.Context, opts ...ReadOption) (leader Leader, ok bool, err error) {
+	leader, grantID, err := e.readLeader(ctx, opts)
+	return leader, grantID != 0, err
+}
+
+// readLeader also returns the ID of the leader's grant, or 0 if there is no leader.
+func (e *Election) readLeader(ctx context.Context, opts []ReadOption) (leader Leader, grantID int64, err error) {
 	info, err := e.c.GetLock(ctx, e.name, opts...)
 	if err != nil {
-		return Leader{}, false, err
+		return Leader{}, 0, err
 	}
 	holders := slices.DeleteFunc(info.Holders, func(h HolderInfo) bool { return h.Mode != Exclusive || h.Implied })
 	if len(holders) == 0 {
-		return Leader{}, false, nil
+		return Leader{}, 0, nil
 	}
 	// The leader is the outermost holder. Any others are nested in its grant.
 	h := slices.MinFunc(holders, func(a, b HolderInfo) int { return len(a.ParentGrantIDs) - len(b.ParentGrantIDs) })
-	return Leader{Value: h.Metadata, Token: h.Grant.Token, SessionID: h.SessionID}, true, nil
+	return Leader{Value: h.Metadata, Token: h.Grant.Token, SessionID: h.SessionID}, h.Grant.ID, nil
 }
 
-// Observe yields the current leader, if any, and then each new one. It may skip leaders whose term
-// was very short. The sequence ends with an error when ctx is done or the client is closed.
-func (e *Election) Observe(ctx context.Context) iter.Seq2[Leader, error] {
-	return func(yield func(Leader, error) bool) {
-		var last int64
-		for event, err := range e.c.WatchLocks(ctx, e.name) {
-			if err != nil && reasonOf(err) != ErrCompacted {
-				yield(Leader{}, err)
-				return
-			}
-			if !e.mayChangeLeader(event, last) {
-				continue
-			}
-			leader, ok, err := e.Leader(ctx)
-			if (reasonOf(err).unavailable() || errors.Is(err, ErrRateLimited)) && ctx.Err() == nil {
-				continue // the next event or heartbeat triggers another read
-			}
-			if err != nil {
-				yield(Leader{}, err)
-				return
-			}
-			if !ok || leader.Token <= last {
-				continue
-			}
-			last = leader.Token
-			if !yield(leader, nil) {
-				return
-			}
-		}
+// Candidates returns the values of the waiting candidates in queue order, without the leader's. Like
+// [LockInfo], it covers the first 1000 waiters.
+func (e *Election) Candidates(ctx context.Context, opts ...ReadOption) ([]string, error) {
+	info, err := e.c.GetLock(ctx, e.name, opts...)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// mayChangeLeader reports whether the leader must be read again after event. That is the case for a
-// grant newer than the last leader's token, and wherever events may have been missed.
-func (e *Election) mayChangeLeader(event LockEvent, last int64) bool {
-	switch event.Kind {
-	case EventProgress, EventMoved, "":
-		return true
-	case EventGranted, EventConverted:
-		return event.Token > last && slices.ContainsFunc(event.Claims, func(c Claim) bool { return c.Name == e.name })
-	}
-	return false
+	waiters := slices.DeleteFunc(info.Waiters, func(w WaiterInfo) bool { return w.Mode != Exclusive || w.Converts != 0 })
+	return mapSlice(waiters, func(w WaiterInfo) string { return w.Metadata }), nil
 }

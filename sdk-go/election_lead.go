@@ -1,12 +1,8 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"time"
-
-	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
-	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
 // Lead campaigns with value, calls fn while this candidate is the leader, and campaigns again whenever
@@ -24,45 +20,29 @@ import (
 //
 // Each call is a separate candidate, which [Election.Resign] does not affect.
 func (e *Election) Lead(ctx context.Context, value string, fn func(ctx context.Context, h *Handle) error) error {
-	lock := e.c.Lock(e.name, e.opts...)
-	for failures := 1; ; failures++ {
-		var elected, lost bool
-		err := lock.Do(ctx, func(ctx context.Context, h *Handle) error {
-			ctx, done := cancelWith(ctx, e.c.closing)
-			defer done()
-			err := fn(ctx, h)
-			// The handle decides, because fn may also return ErrLost for one of its own locks.
-			elected, lost = true, errors.Is(h.Check(), ErrLost)
-			return err
-		}, WithMetadata(value), InBackground())
-
-		var retryAfter time.Duration
-		switch {
-		case lost:
-			failures = 1
-			e.c.log.WarnContext(ctx, "leadership was lost", "election", e.name, "error", err)
-		case elected || endsCandidacy(reasonOf(err)):
-			return err
-		case ctx.Err() == nil:
-			if failure := asError(err); failure != nil {
-				retryAfter = failure.RetryAfter
-			}
-			e.c.log.WarnContext(ctx, "campaign failed", "election", e.name, "error", err)
+	log := e.c.log.With("election", e.name)
+	return e.c.Lock(e.name, e.opts...).campaign(ctx, log, func(ctx context.Context, h *Handle) (bool, error) {
+		endTerm := e.beginTerm(h)
+		defer endTerm()
+		err := fn(ctx, h)
+		lost := h.loss() // the handle decides, because fn may also return ErrLost for one of its own locks
+		if lost != nil {
+			log.WarnContext(ctx, "leadership was lost", "error", cmp.Or(err, lost))
 		}
-		if ctx.Err() != nil || !clock.Sleep(ctx, transport.RetryDelay(failures, retryAfter)) {
-			return contextError(ctx, e.name, nil)
-		}
-	}
+		return lost != nil, err
+	}, WithMetadata(value))
 }
 
-// endsCandidacy reports whether a campaign that failed for this reason must not be repeated.
-func endsCandidacy(r Reason) bool {
-	switch r {
-	case ErrInvalidName, ErrInvalidMode, ErrInvalidTTL, ErrInvalidArgument,
-		ErrPermitsMismatch, ErrLockOrderViolated, ErrDeclarationViolated,
-		ErrUnauthenticated, ErrPermissionDenied,
-		ErrClosed, ErrReleased, ErrHeld, ErrWaitLimit, ErrSuspended:
-		return true
+// beginTerm makes h available to Proclaim until end is called.
+func (e *Election) beginTerm(h *Handle) (end func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.term = h
+	return func() {
+		e.mu.Lock()
+		defer e.mu.Unlock()
+		if e.term == h { // after a loss, another call of Lead may have been elected
+			e.term = nil
+		}
 	}
-	return false
 }

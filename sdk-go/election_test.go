@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,7 +76,7 @@ func TestLeader(t *testing.T) {
 		}
 		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
 		got, ok, err := e.Leader(t.Context())
-		if want := (Leader{"one", h.Token(), h.SessionID()}); err != nil || !ok || got != want {
+		if want := (Leader{Value: "one", Token: h.Token(), SessionID: h.SessionID()}); err != nil || !ok || got != want {
 			t.Fatal(got, ok, err)
 		}
 		if err := e.Resign(t.Context()); err != nil {
@@ -102,5 +103,17 @@ func TestResignWithdrawsPendingCampaign(t *testing.T) {
 			t.Fatalf("%d leaders and %d candidates remain", f.Held(), f.Waiting())
 		}
 		must[*Handle](t)(candidate.Campaign(t.Context(), "again"))
+	})
+}
+
+// The fake cluster ignores the metadata of a renewal, as servers before semantics version 4 do.
+func TestProclaimFailsIfClusterIgnoresIt(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, _ *fakeCluster, c *Client) {
+		e := c.Election("scheduler")
+		h := must[*Handle](t)(e.Campaign(t.Context(), "one"))
+		if err := e.Proclaim(t.Context(), "two"); err == nil || !strings.Contains(err.Error(), "upgrade the cluster") {
+			t.Errorf("Proclaim = %v, want a hint to upgrade", err)
+		}
+		wantErr(t, h.Check(), nil)
 	})
 }

@@ -38,6 +38,9 @@ const (
 	ErrDeclarationViolated Reason = "DECLARATION_VIOLATED"
 	// ErrSelfDeadlock means that the request would wait for a lock whose block encloses it (HF-11.5).
 	ErrSelfDeadlock Reason = "SELF_DEADLOCK"
+	// ErrParentLost means that a grant of another process, which the request enters, has ended (HF-5.6). The
+	// acquire returns a *LostError, which also matches ErrLost.
+	ErrParentLost Reason = "PARENT_LOST"
 	// ErrCompacted means that a watch fell too far behind and has missed events.
 	ErrCompacted Reason = "COMPACTED"
 	// ErrSessionNotFound means that the server has no record of the session.
@@ -189,20 +192,45 @@ const (
 // automatically.
 type LostError struct {
 	Name   string // the lock's name, or a summary if it has several
-	Token  int64  // the fencing token at the time of the loss
+	Token  int64  // the fencing token at the time of the loss; 0 if unknown
 	Reason LostReason
 	Detail string // the operator's reason, or the client's explanation
+
+	cause error // the server's PARENT_LOST error; otherwise nil
 }
 
 func (e *LostError) Error() string {
-	if e.Detail == "" {
-		return fmt.Sprintf("%s (token %d) was lost: %s", e.Name, e.Token, e.Reason)
+	text := e.Name
+	if e.Token != 0 {
+		text += fmt.Sprintf(" (token %d)", e.Token)
 	}
-	return fmt.Sprintf("%s (token %d) was lost: %s: %s", e.Name, e.Token, e.Reason, e.Detail)
+	text += " was lost: " + string(e.Reason)
+	if e.Detail != "" {
+		text += ": " + e.Detail
+	}
+	return text
 }
 
 // Is reports whether target is ErrLost.
 func (e *LostError) Is(target error) bool { return target == ErrLost }
+
+// Unwrap returns an error with ErrParentLost if the server reported the loss of a parent, and otherwise nil.
+func (e *LostError) Unwrap() error { return e.cause }
+
+// asLoss returns the first *LostError in the chain of err, or nil.
+func asLoss(err error) *LostError {
+	e, _ := errors.AsType[*LostError](err)
+	return e
+}
+
+// orParentLoss turns PARENT_LOST into a *LostError, and returns any other err, or nil, as is.
+func orParentLoss(err error, label string) error {
+	e := asError(err)
+	if e == nil || e.Reason != ErrParentLost {
+		return err
+	}
+	return &LostError{Name: "the parent of " + label, Reason: lostReasonOf(e.Ended), Detail: e.Message, cause: e}
+}
 
 // asError returns the first *Error in the chain of err, or nil.
 func asError(err error) *Error {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"net/http"
+	"os"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -237,7 +238,49 @@ func ExampleElection_Observe() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println("leader:", leader.Value)
+		if leader.Vacant {
+			fmt.Println("no leader")
+		} else {
+			fmt.Println("leader:", leader.Value)
+		}
+	}
+}
+
+func ExampleElection_Lead() {
+	e := c.Election("jobs/scheduler")
+	err := e.Lead(ctx, "http://10.0.0.7:8080", func(ctx context.Context, _ *holdfast.Handle) error {
+		return work(ctx) // ctx is cancelled when leadership is lost
+	})
+	log.Print(err)
+}
+
+func ExampleNewPool() {
+	phones := holdfast.NewPool(c, "lab/phones", []string{"pixel-1", "pixel-2", "galaxy-1"})
+	err := phones.Do(ctx, func(ctx context.Context, phone string, _ *holdfast.Handle) error {
+		log.Print("testing on ", phone)
+		return work(ctx)
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+func ExampleGroup_Run() {
+	err := c.Group("indexers", 64).Run(ctx, func(ctx context.Context, partition int, h *holdfast.Handle) error {
+		log.Printf("own partition %d with token %d", partition, h.Token())
+		return work(ctx) // ctx is cancelled when the partition moves or is lost
+	})
+	log.Print(err)
+}
+
+func ExampleClient_Under() {
+	ref, err := holdfast.ParseGrantRef(os.Getenv("DEPLOY_LOCK")) // printed by holdfast acquire
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = c.Under(ctx, ref, func(ctx context.Context, _ *holdfast.BorrowedGrant) error { return work(ctx) })
+	if err != nil {
+		log.Fatal(err)
 	}
 }
 

@@ -17,6 +17,7 @@ type Handle struct {
 	acquireCtx  context.Context // used only for its values
 	outer       *Handle         // the handle of the acquire's context, or else its parent; may be nil
 	nesting     nesting
+	lender      *BorrowedGrant // the borrowed grant whose token it has inherited; may be nil
 	run         *runScope
 	leaveRun    func() bool          // stops a loss from cancelling the Run; nil outside a Run
 	group       *acquireGroup        // may be nil
@@ -76,7 +77,10 @@ func (h *Handle) AtRisk() <-chan struct{} { return h.session().AtRisk() }
 // Check returns nil if the lock is still valid, and otherwise a [*LostError] or [ErrReleased]. It
 // makes no RPC. It compares the deadline with the clock on every call, so it detects expiry
 // immediately after the process was paused (HF-11.2).
-func (h *Handle) Check() error { return h.ref.Check() }
+func (h *Handle) Check() error {
+	h.checkLender()
+	return h.ref.Check()
+}
 
 // Err returns a [*LostError] or [ErrReleased] if the handle is already known to be lost or
 // released, and otherwise nil. Unlike [Handle.Check], it does not read the clock.
@@ -84,7 +88,12 @@ func (h *Handle) Err() error { return h.ref.Err() }
 
 // Remaining returns how long the lock stays valid without another renewal, or 0 if it is lost or
 // released.
-func (h *Handle) Remaining() time.Duration { return h.ref.Remaining() }
+func (h *Handle) Remaining() time.Duration {
+	if h.lender != nil && h.lender.isActive() {
+		return min(h.ref.Remaining(), h.lender.Remaining())
+	}
+	return h.ref.Remaining()
+}
 
 // Release releases the lock. A re-entered lock stays held until all its handles are released.
 // Releasing a handle that is already released or lost has no effect.
@@ -94,6 +103,7 @@ func (h *Handle) Remaining() time.Duration { return h.ref.Remaining() }
 func (h *Handle) Release(ctx context.Context) error {
 	err := h.ref.Release(ctx, traceContextOf(h.acquireCtx), func() {
 		h.run.remove(h)
+		h.lender.removeHeir(h)
 		if h.endSpan != nil {
 			h.endSpan() // before the caller can shut down its tracer provider
 		}
@@ -169,4 +179,5 @@ func (h *Handle) discardOnPanic(fn func()) {
 func (h *Handle) discard() {
 	h.ref.Discard()
 	h.run.remove(h)
+	h.lender.removeHeir(h)
 }

@@ -13,6 +13,9 @@ func (h *Handle) Context() context.Context {
 	if h.ctx == nil {
 		ctx, cancel := h.newContext(context.WithoutCancel(h.acquireCtx))
 		h.ref.CancelOnEnd(cancel)
+		for _, g := range h.nesting.borrowed {
+			g.cancelOnLoss(ctx, cancel)
+		}
 		h.ctx = ctx
 	}
 	return h.ctx
@@ -44,5 +47,5 @@ func (h *Handle) runBlock(ctx context.Context, fn func(context.Context, *Handle)
 
 // newContext returns a cancellable child of parent that carries the handle's scope.
 func (h *Handle) newContext(parent context.Context) (context.Context, context.CancelCauseFunc) {
-	return context.WithCancelCause(withScope(parent, scope{c: h.c, handle: h, run: h.run}))
+	return context.WithCancelCause(withScope(parent, scope{c: h.c, handle: h, borrowed: h.nesting.borrowed, run: h.run}))
 }

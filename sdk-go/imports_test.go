@@ -13,7 +13,7 @@ import (
 
 // layers lists the packages of this module that the root package is built from, lowest first.
 var layers = []string{
-	"internal/clock", "internal/hostpattern", "internal/apierror", "internal/dial", "internal/failover", "credentials",
+	"internal/balance", "internal/clock", "internal/hostpattern", "internal/apierror", "internal/dial", "internal/failover", "credentials",
 	"internal/transport", "internal/session", ".",
 }
 

@@ -1,7 +1,9 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -13,6 +15,9 @@ import (
 
 // maxRequestBytes is the server's limit on the size of a request.
 const maxRequestBytes = 256 << 10
+
+// maxMetadataBytes is the server's limit on the metadata of a grant.
+const maxMetadataBytes = 4 << 10
 
 // maxParents is the maximum number of parents and enclosing grants of one acquire (HF-5.5).
 const maxParents = 256
@@ -112,9 +117,16 @@ func (r *request) Acquire(ctx context.Context, opts ...AcquireOption) (*Handle, 
 // TryAcquire acquires the lock if that is possible without waiting. If another owner has the lock,
 // it returns ok == false and a nil error. Any other obstacle is an error, such as [ErrSuspended].
 func (r *request) TryAcquire(ctx context.Context, opts ...AcquireOption) (h *Handle, ok bool, err error) {
+	return tryResult(r.acquirePlain(ctx, r.tryConfig(opts)))
+}
+
+func (r *request) tryConfig(opts []AcquireOption) *acquireConfig {
 	cfg := *r.config(opts)
 	cfg.WaitLimit, cfg.HasLimit = 0, true
-	h, err = r.acquirePlain(ctx, &cfg)
+	return &cfg
+}
+
+func tryResult(h *Handle, err error) (*Handle, bool, error) {
 	if reasonOf(err) == ErrHeld {
 		return nil, false, nil
 	}
@@ -240,14 +252,11 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 		return nil, err
 	}
 	if !p.reentered {
-		cfg, err := r.c.awaitPause(ctx, p.owner.Session(), p.cfg, start, r.label())
-		if err != nil {
+		if err := r.acquireFromServer(requestCtx, p, start, h); err != nil {
 			return nil, err
 		}
-		if err := p.owner.Acquire(requestCtx, &h.ref, r.claims, &cfg.Options, traceContextOf(requestCtx)); err != nil {
-			return nil, explainSelfDeadlock(sessionError(requestCtx, err), r.label())
-		}
 	}
+	h.inheritBorrowed()
 	if h.run != nil {
 		h.run.add(h, block)
 	}
@@ -258,6 +267,34 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 		}
 	})
 	return h, nil
+}
+
+// acquireFromServer binds h to a new grant. The server ignores a parent of this session that has ended, because it
+// may have been released, so the client fails the request if one is lost before the grant arrives (HF-11.48).
+func (r *request) acquireFromServer(ctx context.Context, p acquirePlan, start time.Time, h *Handle) error {
+	if len(p.parents) > 0 {
+		var done func()
+		ctx, done = cancelOnLoss(ctx, p.parents)
+		defer done()
+	}
+	cfg, err := r.c.awaitPause(ctx, p.owner.Session(), p.cfg, start, r.label())
+	if err == nil {
+		err = sessionError(ctx, p.owner.Acquire(ctx, &h.ref, r.claims, &cfg.Options, traceContextOf(ctx)))
+	}
+	if err != nil {
+		if errors.Is(err, ErrDeadlockVictim) { // with ReleaseOwner, it is the reason for the loss of the parents
+			return err
+		}
+		return cmp.Or(firstLoss(p.parents), orParentLoss(explainSelfDeadlock(err, r.label()), r.label()))
+	}
+	err = firstLoss(p.parents)
+	if err == nil && slices.ContainsFunc(r.claims, isNumbered) {
+		err = cmp.Or(h.Check(), checkSlots(r.claims, h.ref.State().Claims)) // a grant that has ended has no slots
+	}
+	if err != nil {
+		h.ref.Discard()
+	}
+	return err
 }
 
 // validate rejects requests that cannot be sent. The server validates everything else.

@@ -209,7 +209,8 @@ func WithOwner(o *Owner) AcquireOption {
 
 // WithParent enters the lock of h, and the locks that h has entered, from any goroutine (HF-11.5). The
 // acquire does not wait for them, but still excludes other acquires with the same parent. A nil h has
-// no effect. The acquire returns [ErrInvalidArgument] if h belongs to another client.
+// no effect. The acquire returns [ErrInvalidArgument] if h belongs to another client, and a [*LostError]
+// if one of these locks is lost before it is granted.
 func WithParent(h *Handle) AcquireOption {
 	return lockOption(func(c *acquireConfig) { c.parent = h })
 }
@@ -222,8 +223,8 @@ func InBackground() AcquireOption {
 }
 
 // WithParentGrants is like [WithParent] for grants that other processes hold (HF-5.4). List their
-// parents too, at most 256 in all; the server ignores those that are no longer held. The client does
-// not notice when such a parent is lost.
+// parents too, at most 256 in all. The acquire returns a [*LostError] if one of them ends before it is
+// granted (HF-5.6). The client does not notice a later loss, and renews none of them; see [Client.Under].
 func WithParentGrants(parents ...GrantRef) GrantOption {
 	return lockOption(func(c *acquireConfig) {
 		for _, p := range parents {

@@ -45,11 +45,12 @@ func modeFromProto(m v1.Mode) Mode {
 }
 
 func publicClaim(c session.Claim) Claim {
-	return Claim{Name: c.Name, Mode: modeFromProto(c.Mode), Permits: c.Permits, Take: c.Take}
+	return Claim{Name: c.Name, Mode: modeFromProto(c.Mode), Permits: c.Permits, Take: c.Take, Numbered: c.Numbered}
 }
 
 func claimFromProto(c *v1.Claim) Claim {
-	return Claim{Name: c.GetName(), Mode: modeFromProto(c.GetMode()), Permits: int(c.GetPermits()), Take: int(c.GetTake())}
+	return Claim{Name: c.GetName(), Mode: modeFromProto(c.GetMode()), Permits: int(c.GetPermits()), Take: int(c.GetTake()),
+		Numbered: c.GetNumbered()}
 }
 
 // nameField returns the field path of the name of claims[i] in an AcquireRequest.
@@ -77,6 +78,11 @@ func endReasonFromProto(r v1.EndReason) EndReason {
 		return ""
 	}
 	return EndReason(strings.TrimPrefix(r.String(), "END_REASON_"))
+}
+
+// lostReasonOf maps the server's reason for ending a grant, which may be empty, to that of its loss.
+func lostReasonOf(r EndReason) LostReason {
+	return LostReason(session.LossReasonOf(v1.EndReason(v1.EndReason_value["END_REASON_"+string(r)])))
 }
 
 func outcomeFromProto(o v1.Outcome) Reason { return Reason(strings.TrimPrefix(o.String(), "OUTCOME_")) }
@@ -115,8 +121,22 @@ func stepFromProto(s *v1.CycleStep) CycleStep {
 }
 
 func grantFromProto(g *v1.Grant) GrantInfo {
-	return GrantInfo{ID: g.GetId(), Token: g.GetToken(), Claims: claimsFromProto(g.GetClaims()),
+	info := GrantInfo{ID: g.GetId(), Token: g.GetToken(), Claims: claimsFromProto(g.GetClaims()),
 		Depth: int(g.GetDepth()), ExpiresIn: g.GetExpiresIn().AsDuration()}
+	for _, c := range g.GetClaims() {
+		if !c.GetNumbered() {
+			continue
+		}
+		if info.Slots == nil {
+			info.Slots = map[string][]int{}
+		}
+		info.Slots[c.GetName()] = publicSlots(c.GetSlots())
+	}
+	return info
+}
+
+func publicSlots(slots []uint32) []int {
+	return mapSlice(slots, func(slot uint32) int { return int(slot) })
 }
 
 func lockFromProto(l *v1.Lock) LockInfo {
@@ -165,7 +185,8 @@ func lockEventFromProto(e *v1.WatchLocksResponse) LockEvent {
 		Claims: claimsFromProto(e.GetClaims()), SessionID: e.GetSessionId(), Owner: e.GetOwner(),
 		RequestID: e.GetRequestId(), GrantID: e.GetGrantId(), Token: e.GetToken(),
 		Ended: endReasonFromProto(e.GetEnded()), Cycle: cycleFromProto(e.GetCycle()), Detail: e.GetDetail(),
-		Stamp: stampFromProto(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds()}
+		Stamp: stampFromProto(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds(),
+		MetadataChanged: e.GetMetadataChanged()}
 	if e.GetOutcome() != v1.Outcome_OUTCOME_UNSPECIFIED {
 		out.Outcome = outcomeFromProto(e.GetOutcome())
 	}

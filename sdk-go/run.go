@@ -42,9 +42,10 @@ func (c *Client) Run(ctx context.Context, fn func(ctx context.Context) error) er
 	}
 	for failures := 1; ; failures++ {
 		run := &runScope{}
-		err := run.attempt(withScope(ctx, scope{c: c, handle: outer.handle, run: run}), fn)
+		err := run.attempt(withScope(ctx, scope{c: c, handle: outer.handle, borrowed: outer.borrowed, run: run}), fn)
 		handles := run.takeHandles()
-		if !run.wasVictim(err) || outer.handle.innermostUnreleased() != nil || ctx.Err() != nil {
+		if !run.wasVictim(err) || outer.handle.innermostUnreleased() != nil ||
+			slices.ContainsFunc(outer.borrowed, (*BorrowedGrant).isActive) || ctx.Err() != nil {
 			return err
 		}
 		if !clock.Sleep(ctx, transport.Backoff(failures)) {
@@ -117,7 +118,7 @@ func (r *runScope) settle(h *Handle) {
 	defer r.mu.Unlock()
 	h.group.pending--
 	switch {
-	case h.ref.Owner() == nil:
+	case h.ref.Owner() == nil || h.ref.State().Released:
 		delete(h.group.claims, h)
 	case h.group.shared:
 		h.standIn = h.session().NewOwner()

@@ -20,14 +20,21 @@ import (
 //	Lock("orders").Acquire(ctx, InBackground())         waits for job
 //
 // The links of a handle never change once it is returned. A grant may end at any time after it is listed, and the
-// server then ignores it.
+// server then ignores it, unless it is a parent in another session (HF-5.6).
 
 // scope is the context value that records which handle and Run enclose the code.
 type scope struct {
-	c      *Client
-	handle *Handle // the innermost handle; nil if there is none
-	run    *runScope
-	outer  *scope // the next scope in the context, which may belong to another client
+	c        *Client
+	handle   *Handle          // the innermost handle; nil if there is none
+	borrowed []*BorrowedGrant // of all enclosing calls of Under
+	run      *runScope
+	outer    *scope // the next scope in the context, which may belong to another client
+}
+
+// under returns the scope of the function that runs under g.
+func (sc scope) under(g *BorrowedGrant) scope {
+	sc.c, sc.borrowed = g.c, slices.Concat(sc.borrowed, []*BorrowedGrant{g})
+	return sc
 }
 
 type scopeKey struct{}
@@ -53,12 +60,14 @@ type nesting struct {
 	blocks   []*Handle          // handles that enclose it
 	parents  []*Handle          // handles that it enters
 	external []session.GrantRef // grants of other clients that it enters
+	borrowed []*BorrowedGrant   // grants of other clients that enclose it
 }
 
 // acquirePlan is the owner and the surrounding grants chosen for an acquire.
 type acquirePlan struct {
 	owner     *session.Owner
 	cfg       *acquireConfig // lists the grants to send
+	parents   []*Handle      // all handles that it enters, directly or not
 	reentered bool           // the acquire re-entered a grant locally and needs no RPC
 }
 
@@ -67,7 +76,12 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 	block := sc.handle.innermostUnreleased()
 	h.run, h.outer = sc.run, cmp.Or(block, cfg.parent.innermostUnreleased())
 	h.ref.Nest(h.outer.reference())
-	h.nesting.external = cfg.Parents
+	h.nesting.external, h.nesting.borrowed = cfg.Parents, sc.borrowed
+	if cfg.parent != nil { // first, because its session may have ended
+		if err := cfg.parent.loss(); err != nil {
+			return acquirePlan{}, err
+		}
+	}
 	waitLimit := maxTimeout
 	if cfg.HasLimit {
 		waitLimit = cfg.WaitLimit
@@ -87,9 +101,6 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 	if sc.run != nil {
 		p.owner, earlier = sc.run.join(h, p.owner, r.claims, isDo, cfg.owner == nil)
 	}
-	if err := s.Err(); err != nil {
-		return acquirePlan{}, publicError(err)
-	}
 	if block != nil {
 		h.nesting.blocks = []*Handle{block}
 	}
@@ -97,15 +108,27 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 		h.nesting.parents = []*Handle{cfg.parent}
 	}
 	if o := cfg.owner; o != nil {
-		p.owner, err = o.in(s)
+		h.nesting = nesting{slices.Concat(h.nesting.blocks, o.nesting.blocks),
+			slices.Concat(h.nesting.parents, o.nesting.parents), slices.Concat(cfg.Parents, o.nesting.external),
+			slices.Concat(sc.borrowed, o.nesting.borrowed)}
+	}
+	if r.reentrant {
+		h.nesting, err = h.nesting.entering(s, r.claims)
 		if err != nil {
 			return acquirePlan{}, err
 		}
-		h.nesting = nesting{slices.Concat(h.nesting.blocks, o.nesting.blocks),
-			slices.Concat(h.nesting.parents, o.nesting.parents), slices.Concat(cfg.Parents, o.nesting.external)}
 	}
-	if r.reentrant {
-		h.nesting = h.nesting.entering(s, r.claims)
+	if len(h.nesting.parents) > 0 {
+		p.parents, _ = h.nesting.walk(s, false)
+	}
+	if err := cmp.Or(firstLoss(p.parents), publicError(s.Err())); err != nil {
+		return acquirePlan{}, err
+	}
+	if cfg.owner != nil {
+		p.owner, err = cfg.owner.in(s)
+		if err != nil {
+			return acquirePlan{}, err
+		}
 	}
 	if p.owner.Reenter(&h.ref, r.claims, &cfg.Options) {
 		p.reentered = true
@@ -165,14 +188,43 @@ func (n nesting) walk(s *session.Session, blocks bool) (handles []*Handle, exter
 }
 
 // entering returns n for a reentrant lock, which enters the surrounding grants that overlap its
-// claims. The names of external grants are unknown, so it enters them all.
-func (n nesting) entering(s *session.Session, claims []session.Claim) nesting {
+// claims. The names of external grants are unknown, so it enters them all. It fails if a borrowed grant
+// among them is lost.
+func (n nesting) entering(s *session.Session, claims []session.Claim) (nesting, error) {
 	handles, external := n.walk(s, true)
-	handles = slices.DeleteFunc(handles, func(h *Handle) bool { return !session.Overlap(h.heldClaims(), claims) })
+	for _, g := range n.borrowedAround(handles) {
+		if !session.Overlap(g.heldClaims(), claims) {
+			continue
+		}
+		if lost := asLoss(g.Check()); lost != nil {
+			return n, lost
+		}
+		external = append(external, session.GrantRef(g.ref))
+	}
+	handles = slices.DeleteFunc(handles, func(h *Handle) bool {
+		state := h.ref.State()
+		return state.Released || !session.Overlap(state.Claims, claims)
+	})
 	slices.SortFunc(external, func(a, b session.GrantRef) int {
 		return cmp.Or(cmp.Compare(a.GrantID, b.GrantID), cmp.Compare(a.SessionID, b.SessionID))
 	})
-	return nesting{n.blocks, slices.Concat(n.parents, handles), slices.Compact(external)}
+	return nesting{n.blocks, slices.Concat(n.parents, handles), slices.Compact(external), n.borrowed}, nil
+}
+
+// borrowedAround returns the borrowed grants of n and of the handles that it leads to, unless their Under has returned.
+func (n nesting) borrowedAround(handles []*Handle) (grants []*BorrowedGrant) {
+	add := func(more []*BorrowedGrant) {
+		for _, g := range more {
+			if g.isActive() && !slices.Contains(grants, g) {
+				grants = append(grants, g)
+			}
+		}
+	}
+	add(n.borrowed)
+	for _, h := range handles {
+		add(h.nesting.borrowed)
+	}
+	return grants
 }
 
 // listedGrant is a parent or an enclosing grant of a request.
@@ -216,6 +268,9 @@ func (n nesting) grants(own *session.Owner, claims []session.Claim, earlier []*H
 	handles, refs := n.walk(own.Session(), false)
 	add(handles, refs, true)
 	handles, refs = n.walk(own.Session(), true)
+	for _, g := range n.borrowedAround(handles) {
+		refs = append(refs, session.GrantRef(g.ref))
+	}
 	add(handles, refs, false)
 	// An earlier handle of the Run may belong to another goroutine by now, so the request must be able to wait for it.
 	add(slices.DeleteFunc(earlier, func(h *Handle) bool {

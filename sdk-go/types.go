@@ -78,6 +78,8 @@ type Claim struct {
 	Mode    Mode // IntentionExclusive for a semaphore
 	Permits int  // for a semaphore, the total number of permits; otherwise 0
 	Take    int  // for a semaphore, the number of permits requested or held; otherwise 0
+
+	Numbered bool // the permits have slots; see Semaphore.Numbered
 }
 
 // DeadlockAction determines what the server does to a deadlock victim.
@@ -145,6 +147,8 @@ type GrantInfo struct {
 	Claims    []Claim
 	Depth     int           // re-entry count: the number of releases needed to end the grant
 	ExpiresIn time.Duration // time until its earliest deadline; 0 if unknown
+
+	Slots map[string][]int // of the numbered claims, by name; nil if there are none
 }
 
 // HolderInfo describes one holder of a lock.
@@ -244,6 +248,10 @@ const (
 	EventReleaseRequested LockEventKind = "RELEASE_REQUESTED"
 )
 
+func (k LockEventKind) endsGrant() bool {
+	return k == EventReleased || k == EventExpired || k == EventRevoked
+}
+
 // LockEvent is a change to a lock, reported by [Client.WatchLocks].
 type LockEvent struct {
 	Kind      LockEventKind
@@ -260,7 +268,8 @@ type LockEvent struct {
 	Stamp     Stamp
 	Cursor    string // pass it to FromCursor to resume after this event
 
-	ParentGrantIDs []int64 // for EventGranted: grants in which the new one is nested (HF-5.4)
+	ParentGrantIDs  []int64 // for EventGranted: grants in which the new one is nested (HF-5.4)
+	MetadataChanged bool    // for EventConverted: the grant's metadata changed, and not its claims (HF-5.7)
 }
 
 // WaitStep is one blocker in an [Explanation].

@@ -56,6 +56,13 @@ func release(t *testing.T, h *holdfast.Handle) {
 	}
 }
 
+// start runs fn in a goroutine, and returns a channel for its result.
+func start(fn func() error) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- fn() }()
+	return result
+}
+
 func wantErr(t *testing.T, err, target error) {
 	t.Helper()
 	if !errors.Is(err, target) {

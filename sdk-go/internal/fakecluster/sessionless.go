@@ -7,6 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -65,6 +66,23 @@ func (f *Cluster) Release(_ context.Context, r *v1.ReleaseRequest) (*v1.ReleaseR
 	resp := f.apply(g.session, f.Sessions[g.session],
 		&v1.Operation{Operation: &v1.Operation_Release{Release: r}}, stamp)
 	return resp.GetRelease(), nil
+}
+
+// Renew renews the session of a grant, and reports its deadline.
+func (f *Cluster) Renew(_ context.Context, r *v1.RenewRequest) (*v1.RenewResponse, error) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	stamp := f.Advance()
+	s, err := f.touchSession(r.GetSessionId())
+	if err != nil {
+		return nil, err
+	}
+	if f.Grants[r.GetGrantId()] == nil {
+		return nil, WireError(connect.CodeFailedPrecondition, notHolder().GetError())
+	}
+	grant := f.grantProto(r.GetGrantId())
+	grant.ExpiresIn = durationpb.New(s.ttl * 99 / 100)
+	return &v1.RenewResponse{Grant: grant, Stamp: stamp, Cluster: f.ref()}, nil
 }
 
 func (f *Cluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockResponse, error) {

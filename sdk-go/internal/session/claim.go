@@ -2,6 +2,7 @@ package session
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -13,10 +14,22 @@ type Claim struct {
 	Mode    v1.Mode
 	Permits int // for a semaphore, the total number of permits; otherwise 0
 	Take    int // for a semaphore, the number of permits requested or held; otherwise 0
+
+	Numbered bool
+	Slots    []uint32 // preferred in a request, and held in a grant; shared, and therefore never modified
 }
 
 func claimFromProto(c *v1.Claim) Claim {
-	return Claim{Name: c.GetName(), Mode: c.GetMode(), Permits: int(c.GetPermits()), Take: int(c.GetTake())}
+	return Claim{Name: c.GetName(), Mode: c.GetMode(), Permits: int(c.GetPermits()), Take: int(c.GetTake()),
+		Numbered: c.GetNumbered(), Slots: c.GetSlots()}
+}
+
+// ClaimsFromProto converts the claims of a grant.
+func ClaimsFromProto(claims []*v1.Claim) []Claim { return mapSlice(claims, claimFromProto) }
+
+func (c Claim) equal(other Claim) bool {
+	return c.Name == other.Name && c.Mode == other.Mode && c.Permits == other.Permits && c.Take == other.Take &&
+		c.Numbered == other.Numbered && slices.Equal(c.Slots, other.Slots)
 }
 
 // covers reports whether m is at least as strong as other. An undefined mode counts as exclusive.

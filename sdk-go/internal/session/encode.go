@@ -1,6 +1,7 @@
 package session
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"time"
@@ -42,6 +43,9 @@ func (o *op) requestToProto() *v1.Operation {
 	case opRenew:
 		req := &v1.RenewRequest{GrantId: o.grant, RequestId: o.id,
 			Lease: durationToProto(o.cfg.Lease), MinHold: durationToProto(o.cfg.MinHold)}
+		if o.cfg.SetMetadata {
+			req.Metadata = &o.cfg.Metadata
+		}
 		return &v1.Operation{Operation: &v1.Operation_Renew{Renew: req}}
 	case opCancel:
 		req := &v1.CancelRequest{RequestId: o.target.id}
@@ -70,6 +74,7 @@ func NewAcquireRequest(claims []Claim, cfg *Options, wait time.Duration) *v1.Acq
 	if len(claims) == 1 { // the common case needs no nested message
 		req.Name, req.Mode = claims[0].Name, claims[0].Mode
 		req.Permits, req.Take = countToProto(claims[0].Permits), countToProto(claims[0].Take)
+		req.Numbered, req.Slots = claims[0].Numbered, claims[0].Slots
 	} else {
 		req.Claims = mapSlice(claims, claimToProto)
 	}
@@ -77,7 +82,8 @@ func NewAcquireRequest(claims []Claim, cfg *Options, wait time.Duration) *v1.Acq
 }
 
 func claimToProto(c Claim) *v1.Claim {
-	return &v1.Claim{Name: c.Name, Mode: c.Mode, Permits: countToProto(c.Permits), Take: countToProto(c.Take)}
+	return &v1.Claim{Name: c.Name, Mode: c.Mode, Permits: countToProto(c.Permits), Take: countToProto(c.Take),
+		Numbered: c.Numbered, Slots: c.Slots}
 }
 
 func countToProto(n int) uint32 { return uint32(max(0, min(n, math.MaxInt32))) }
@@ -119,6 +125,8 @@ func (o *op) size() int {
 		return fixedBytes + AcquireSize(o.claims, o.cfg)
 	case opConvert:
 		return fixedBytes + len(o.convert.GetName()) + parentBytes*len(o.convert.GetParents())
+	case opRenew:
+		return 96 + len(o.cfg.Metadata)
 	}
 	return 96
 }
@@ -134,13 +142,13 @@ func AcquireSize(claims []Claim, cfg *Options) int {
 
 func claimsSize(claims []Claim) (size int) {
 	for _, c := range claims {
-		size += claimOverheadBytes + len(c.Name)
+		size += claimOverheadBytes + len(c.Name) + binary.MaxVarintLen32*len(c.Slots)
 	}
 	return size
 }
 
-// claimOverheadBytes is the maximum encoded size of a claim, excluding its name.
-const claimOverheadBytes = 24
+// claimOverheadBytes is the maximum encoded size of a claim, excluding its name and slots.
+const claimOverheadBytes = 32
 
 // parentBytes is the maximum encoded size of one parent.
 const parentBytes = 25

@@ -9,6 +9,9 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
+// UpgradeHint is the hint of an error that shows that the cluster has ignored a field.
+const UpgradeHint = "upgrade the cluster to semantics version 4 or later"
+
 // LossReason explains why a grant was lost. Its values are those of holdfast.LostReason.
 type LossReason string
 
@@ -21,8 +24,8 @@ const (
 	LostForked  LossReason = "forked"
 )
 
-// lostReasonFromProto maps the server's reason for ending a grant or session to a LostReason.
-func lostReasonFromProto(r v1.EndReason) LossReason {
+// LossReasonOf maps the server's reason for ending a grant or session to a LostReason.
+func LossReasonOf(r v1.EndReason) LossReason {
 	switch r {
 	case v1.EndReason_END_REASON_REVOKED, v1.EndReason_END_REASON_MOVED:
 		return LostRevoked

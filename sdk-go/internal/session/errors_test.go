@@ -18,7 +18,7 @@ func TestEveryEndReasonMapsToLossReason(t *testing.T) {
 		if r == v1.EndReason_END_REASON_UNSPECIFIED {
 			continue
 		}
-		if got := lostReasonFromProto(r); got != want[strings.TrimPrefix(r.String(), "END_REASON_")] {
+		if got := LossReasonOf(r); got != want[strings.TrimPrefix(r.String(), "END_REASON_")] {
 			t.Errorf("%s: %q", r, got)
 		}
 	}

@@ -129,7 +129,9 @@ func (s *Session) handleEvent(e *v1.EventsResponse, restarted bool) {
 			o = s.staleOps[e.GetRequestId()]
 			delete(s.staleOps, e.GetRequestId())
 		}
-		if o != nil {
+		if o != nil && e.GetError() != nil { // HF-4.15
+			s.opFailedLocked(o, apierror.FromProto(e.GetError()))
+		} else if o != nil {
 			s.markRespondedLocked(o)
 			s.applyOutcomeLocked(o, outcome{kind: e.GetOutcome(), grant: e.GetGrant(),
 				ended: e.GetEnded(), cycle: e.GetCycle(), detail: e.GetDetail(), stamp: e.GetStamp(),
@@ -137,7 +139,7 @@ func (s *Session) handleEvent(e *v1.EventsResponse, restarted bool) {
 		}
 	case v1.SessionEventKind_SESSION_EVENT_KIND_LOST:
 		if h := s.holds[e.GetGrant().GetId()]; h != nil {
-			h.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail())
+			h.markLostLocked(LossReasonOf(e.GetEnded()), e.GetDetail())
 		}
 		delete(s.pendingReleases, e.GetGrant().GetId())
 		s.earlyEvents[e.GetGrant().GetId()] = e // a response in flight may still report this grant

@@ -94,7 +94,7 @@ func (s *Session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 // applyEventLocked applies a LOST or RELEASE_REQUESTED event.
 func (h *hold) applyEventLocked(e *v1.EventsResponse) {
 	if e.GetKind() == v1.SessionEventKind_SESSION_EVENT_KIND_LOST {
-		h.markLostLocked(lostReasonFromProto(e.GetEnded()), e.GetDetail())
+		h.markLostLocked(LossReasonOf(e.GetEnded()), e.GetDetail())
 	} else {
 		h.requestReleaseLocked(e.GetGrant().GetReleaseRequested())
 	}
@@ -131,7 +131,7 @@ func (h *hold) updateLocked(g *v1.Grant, stamp *v1.Stamp) {
 	if asOf := (logPosition{stamp.GetIndex(), stamp.GetOffset()}); len(g.GetClaims()) > 0 && !asOf.before(h.claimsAt) {
 		h.claimsAt = asOf
 		if !sameClaims(h.claims, g.GetClaims()) {
-			h.claims = mapSlice(g.GetClaims(), claimFromProto)
+			h.claims = ClaimsFromProto(g.GetClaims())
 		}
 	}
 	h.leaseMS = max(h.leaseMS, g.GetDeadlines().GetLeaseMs())
@@ -152,7 +152,7 @@ func (h *hold) scheduleExpiryLocked() {
 }
 
 func sameClaims(have []Claim, received []*v1.Claim) bool {
-	return slices.EqualFunc(have, received, func(h Claim, t *v1.Claim) bool { return h == claimFromProto(t) })
+	return slices.EqualFunc(have, received, func(h Claim, t *v1.Claim) bool { return h.equal(claimFromProto(t)) })
 }
 
 // coversLocked reports whether the hold has every one of the claims, in the same or a stronger
@@ -247,7 +247,7 @@ func (h *hold) markLostLocked(reason LossReason, detail string) {
 	}
 	h.s.cfg.OnLoss(reason)
 	for child := range h.inheritors {
-		child.inheritLossLocked(h)
+		child.inheritLossLocked(reason, detail)
 	}
 }
 
@@ -259,7 +259,7 @@ func (h *hold) notHeldLocked(ended v1.EndReason) {
 		h.markLostLocked(LostRevoked, "")
 		return
 	}
-	h.markLostLocked(lostReasonFromProto(ended), "")
+	h.markLostLocked(LossReasonOf(ended), "")
 }
 
 // removeLocked removes the hold from the indexes of its session, owner and parents.
@@ -331,7 +331,7 @@ func (h *hold) inherit(around []*Reference) {
 			continue
 		}
 		if parent.lost != nil {
-			h.inheritLossLocked(parent)
+			h.inheritLossLocked(parent.lost.Reason, parent.lost.Detail)
 			return
 		}
 		if parent.inheritors == nil {
@@ -343,8 +343,8 @@ func (h *hold) inherit(around []*Reference) {
 }
 
 // inheritLossLocked marks the hold as lost with a parent, and releases its grant, which the server would otherwise keep.
-func (h *hold) inheritLossLocked(parent *hold) {
-	h.markLostLocked(parent.lost.Reason, parent.lost.Detail)
+func (h *hold) inheritLossLocked(reason LossReason, detail string) {
+	h.markLostLocked(reason, detail)
 	if h.s.ended == nil {
 		h.s.releasePendingLocked(h.owner, h.id, h.name)
 	}

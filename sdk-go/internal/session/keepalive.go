@@ -167,7 +167,7 @@ func (s *Session) anchorLocked(timing transport.Timing, stamp *v1.Stamp, d *v1.D
 	if stamp == nil {
 		return
 	}
-	anchor := timing.Sent - time.Duration(stamp.GetTimeMs()*nanosPerClusterMS)
+	anchor := timing.Sent - LocalDuration(stamp.GetTimeMs())
 	if s.anchor == 0 || anchor > s.anchor {
 		s.anchor = anchor
 	}
@@ -185,9 +185,16 @@ func (s *Session) extendDeadlineLocked(d *v1.Deadlines) {
 
 // validUntilLocked converts a deadline in cluster time to local time, minus the margin of HF-11.2.
 func (s *Session) validUntilLocked(deadlineMS int64) time.Duration {
-	margin := max(minMargin, 2*s.rtt) + s.cfg.SafetyMargin
-	return s.anchor + time.Duration(deadlineMS*nanosPerClusterMS) - margin
+	return s.anchor + LocalDuration(deadlineMS) - Margin(s.rtt) - s.cfg.SafetyMargin
 }
+
+// LocalDuration returns the least time that passes locally during the given milliseconds of cluster time.
+func LocalDuration(clusterMS int64) time.Duration {
+	return time.Duration(clusterMS * nanosPerClusterMS)
+}
+
+// Margin returns how long before a deadline the client stops trusting a grant (HF-11.2).
+func Margin(rtt time.Duration) time.Duration { return max(minMargin, 2*rtt) }
 
 // riskTimeLocked returns the local time at which the session becomes at risk unless it is renewed.
 func (s *Session) riskTimeLocked() time.Duration { return s.renewedAt + s.ttl/2 }

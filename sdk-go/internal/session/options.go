@@ -26,6 +26,7 @@ type Options struct {
 	LockDelay        time.Duration
 	MinHold          time.Duration
 	Metadata         string
+	SetMetadata      bool         // a renewal replaces the grant's metadata
 	Declaration      *Declaration // may be nil
 
 	Parents   []GrantRef   // grants that the request enters

@@ -49,7 +49,12 @@ func (s *Session) applyResultLocked(o *op, r *v1.OperationResult) {
 		}
 	case opRenew:
 		o.hold.updateLocked(r.GetRenew().GetGrant(), r.GetRenew().GetStamp())
-		s.finishLocked(o, nil)
+		var err error
+		if o.cfg.SetMetadata && !r.GetRenew().GetMetadataSet() {
+			err = &apierror.Error{Reason: apierror.Internal, Permanent: true, Hint: UpgradeHint,
+				Message: o.label + ": the cluster cannot change the metadata of a grant"}
+		}
+		s.finishLocked(o, err)
 		if o.hold.lost != nil {
 			s.releasePendingLocked(o.owner, o.hold.id, o.label)
 		}
@@ -75,7 +80,7 @@ func (s *Session) applyOutcomeLocked(o *op, out outcome) {
 		s.endedByServerLocked(out.ended, "the session ended while waiting for "+o.label)
 	default:
 		if o.kind == opConvert && out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-			o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail) // do not wait for the LOST event
+			o.hold.markLostLocked(LossReasonOf(out.ended), out.detail) // do not wait for the LOST event
 		}
 		s.finishLocked(o, o.refusal(out))
 	}
@@ -104,7 +109,7 @@ func (s *Session) applyGrantLocked(o *op, out outcome) {
 	}
 	o.hold = s.addGrantLocked(o, out.grant, out.stamp)
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-		o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail)
+		o.hold.markLostLocked(LossReasonOf(out.ended), out.detail)
 	}
 	s.finishLocked(o, nil)
 }
@@ -148,7 +153,7 @@ func (s *Session) releasePendingLocked(own *Owner, grant int64, name string) {
 func (s *Session) applyConversionLocked(o *op, out outcome) {
 	o.hold.updateLocked(out.grant, out.stamp)
 	if out.ended != v1.EndReason_END_REASON_UNSPECIFIED {
-		o.hold.markLostLocked(lostReasonFromProto(out.ended), out.detail)
+		o.hold.markLostLocked(LossReasonOf(out.ended), out.detail)
 	}
 	held := !o.finished && o.hold.lost == nil && !o.hold.released
 	switch {

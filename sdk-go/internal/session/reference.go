@@ -92,6 +92,25 @@ func (r *Reference) Err() error {
 	return nil
 }
 
+// Loss is like Check, but ignores a release. It reports a loss only if that came first.
+func (r *Reference) Loss() error {
+	r.hold.s.lock()
+	defer r.hold.s.unlock()
+	if r.released && !r.lostBeforeRelease {
+		return nil
+	}
+	return r.hold.checkLocked()
+}
+
+// LoseWithParent marks the grant as lost and releases it, because it has the token of a lost grant of another session.
+func (r *Reference) LoseWithParent(reason LossReason, detail string) {
+	r.hold.s.lock()
+	defer r.hold.s.unlock()
+	if r.hold.lost == nil {
+		r.hold.inheritLossLocked(reason, detail)
+	}
+}
+
 // Remaining returns how long the grant stays valid without another renewal, or 0 if r is lost or released.
 func (r *Reference) Remaining() time.Duration {
 	h := r.hold

@@ -224,7 +224,7 @@ func (s *Session) checkEpoch(ref *v1.ClusterRef) {
 // endedByServerLocked handles the server's report that the session has ended.
 func (s *Session) endedByServerLocked(ended v1.EndReason, detail string) {
 	if ended != v1.EndReason_END_REASON_MOVED {
-		s.markLostLocked(lostReasonFromProto(ended), detail, false)
+		s.markLostLocked(LossReasonOf(ended), detail, false)
 	} else if s.ended == nil {
 		const moved = "the namespace is moving to another cluster"
 		s.endLocked(&apierror.Error{Reason: apierror.SessionExpired, Ended: ended,
