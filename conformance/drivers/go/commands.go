@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
@@ -23,8 +21,8 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Driver: &pb.Driver{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
-			Features: []string{"deadline", "election", "explain", "run", "fence", "tls", "auth", "context", "context-cause",
-				"abandon", "withdraw"}}}
+			Features: []string{"deadline", "election", "pool", "group", "under", "explain", "run", "fence", "tls", "auth",
+				"context", "context-cause", "abandon", "withdraw"}}}
 	case *pb.Command_Open:
 		return d.open(a.Open)
 	case *pb.Command_Close:
@@ -58,8 +56,12 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 	case *pb.Command_Run:
 		return d.run(ctx, c.GetId(), a.Run)
 	case *pb.Command_Proceed:
-		d.proceed(a.Proceed.GetCommand())
+		d.proceed(a.Proceed)
 		return &pb.Result{}
+	case *pb.Command_Work:
+		return d.work(ctx, c.GetId())
+	case *pb.Command_Proclaim:
+		return d.proclaim(ctx, a.Proclaim)
 	case *pb.Command_Fence:
 		access := fence.Write
 		if a.Fence.GetRead() {
@@ -105,11 +107,14 @@ func (d *driver) cancel(command uint64) {
 	}
 }
 
-func (d *driver) proceed(command uint64) {
+func (d *driver) proceed(p *pb.Proceed) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if w := d.works[p.GetCommand()]; w != nil {
+		w.proceed(p.GetFail())
+	}
 	select {
-	case d.steps[command] <- struct{}{}: // a nil channel, and thus skipped, for an unknown command
+	case d.steps[p.GetCommand()] <- struct{}{}: // a nil channel, and thus skipped, for an unknown command
 	default:
 	}
 }
@@ -139,7 +144,8 @@ func handleToProto(h *namedHandle) *pb.Handle {
 		GrantId: h.GrantID(), SessionId: h.SessionID(), Claims: claimsToProto(h.Claims()),
 		ReleaseCause: string(request.Cause), ReleaseReason: request.Reason,
 		RevokeInMs:  uint32(max(0, time.Until(request.Deadline).Milliseconds())),
-		RemainingMs: uint32(h.Remaining().Milliseconds()), AtRisk: atRisk, Ended: h.Context().Err() != nil}
+		RemainingMs: uint32(h.Remaining().Milliseconds()), AtRisk: atRisk, Ended: h.Context().Err() != nil,
+		Slots: convertInts[uint32](h.Slots()), Item: h.item}
 }
 
 func (d *driver) open(o *pb.Open) *pb.Result {
@@ -220,21 +226,25 @@ func (d *driver) acquire(ctx context.Context, line string, a *pb.Acquire) *pb.Re
 	h := &namedHandle{name: a.GetHandle()}
 	opts := append(options(a), holdfast.WithOwner(d.owner(c, a)), holdfast.WithParent(d.parent(a)))
 	var err error
+	ok := true
 	switch lock := lockOf(c, a.GetClaims(), a.GetReentrant()); {
 	case a.GetCampaign():
 		h.election = c.Election(a.GetClaims()[0].GetName(), opts...)
 		h.Handle, err = h.election.Campaign(ctx, a.GetMetadata())
+	case len(a.GetItems()) > 0 && a.GetTry():
+		h.item, h.Handle, ok, err = d.pool(c, a).TryAcquire(ctx, opts...)
+	case len(a.GetItems()) > 0:
+		h.item, h.Handle, err = d.pool(c, a).Acquire(ctx, opts...)
 	case a.GetTry():
-		var ok bool
 		h.Handle, ok, err = lock.TryAcquire(ctx, opts...)
-		if err == nil && !ok {
-			return &pb.Result{Reason: string(holdfast.ErrHeld)}
-		}
 	default:
 		h.Handle, err = lock.Acquire(ctx, opts...)
 	}
 	if err != nil {
 		return result(err)
+	}
+	if !ok {
+		return &pb.Result{Reason: string(holdfast.ErrHeld)}
 	}
 	d.mu.Lock()
 	d.handles[h.name] = h
@@ -257,6 +267,18 @@ func (d *driver) owner(c *holdfast.Client, a *pb.Acquire) *holdfast.Owner {
 	return d.owners[key]
 }
 
+// pool returns the pool that an acquire names, and creates it on first use.
+func (d *driver) pool(c *holdfast.Client, a *pb.Acquire) *holdfast.Pool[string] {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	name := a.GetClaims()[0].GetName()
+	key := [2]string{a.GetClient(), name}
+	if d.pools[key] == nil {
+		d.pools[key] = holdfast.NewPool(c, name, a.GetItems())
+	}
+	return d.pools[key]
+}
+
 // parent returns the explicit parent that an acquire names, or nil.
 func (d *driver) parent(a *pb.Acquire) *holdfast.Handle {
 	d.mu.Lock()
@@ -275,7 +297,11 @@ func lockOf(c *holdfast.Client, claims []*pb.Claim, reentrant bool) holdfast.Loc
 	var locks []holdfast.Lockable
 	for _, claim := range claims {
 		if claim.GetTake() > 0 {
-			locks = append(locks, c.Semaphore(claim.GetName(), int(claim.GetPermits())).Take(int(claim.GetTake())))
+			semaphore := c.Semaphore(claim.GetName(), int(claim.GetPermits())).Take(int(claim.GetTake()))
+			if claim.GetNumbered() {
+				semaphore = semaphore.Numbered(convertInts[int](claim.GetPreferSlots())...)
+			}
+			locks = append(locks, semaphore)
 			continue
 		}
 		mode, _ := holdfast.ParseMode(claim.GetMode())
@@ -379,66 +405,6 @@ func (d *driver) run(ctx context.Context, id uint64, a *pb.Run) *pb.Result {
 	r := result(err)
 	r.Attempts = attempts
 	return r
-}
-
-// result converts the error of an SDK call, which may be nil, to a protocol result.
-func result(err error) *pb.Result {
-	if err == nil {
-		return &pb.Result{}
-	}
-	r := &pb.Result{Message: err.Error(), Failure: &pb.Failure{Unavailable: errors.Is(err, holdfast.ErrUnavailable)}}
-	var lost *holdfast.LostError
-	var e *holdfast.Error
-	switch {
-	case errors.As(err, &lost):
-		r.Reason, r.Failure.Lost = "LOST", string(lost.Reason)
-	case errors.As(err, &e):
-		r.Reason = string(e.Reason)
-		r.Failure.Field, r.Failure.Limit, r.Failure.Position = e.Field, e.Limit, uint32(e.Position)
-		r.Failure.RetryAfterMs = uint32(e.RetryAfter.Milliseconds())
-		for _, b := range e.Blockers {
-			r.Failure.Blockers = append(r.Failure.Blockers, row("kind", b.Kind, "name", b.Name,
-				"mode", b.Mode.Short(), "session", b.SessionID, "grant", b.GrantID))
-		}
-		for _, s := range e.Cycle {
-			r.Failure.Cycle = append(r.Failure.Cycle, row("session", s.SessionID, "name", s.Claim.Name,
-				"mode", s.Claim.Mode.Short()))
-		}
-	case errors.Is(err, fence.ErrStale):
-		r.Reason = "STALE"
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		r.Reason = string(holdfast.ErrCancelled)
-	default:
-		r.Reason = fmt.Sprintf("%T", err)
-	}
-	return r
-}
-
-// row builds a row from alternating names and values, omitting zero values.
-func row(cells ...any) *pb.Row {
-	r := &pb.Row{Cells: map[string]string{}}
-	for i := 0; i < len(cells); i += 2 {
-		if text := fmt.Sprint(cells[i+1]); text != "" && text != "0" && text != "false" {
-			r.Cells[cells[i].(string)] = text
-		}
-	}
-	return r
-}
-
-func claimsToProto(claims []holdfast.Claim) []*pb.Claim {
-	var out []*pb.Claim
-	for _, c := range claims {
-		out = append(out, &pb.Claim{Name: c.Name, Mode: c.Mode.Short(), Permits: uint32(c.Permits), Take: uint32(c.Take)})
-	}
-	return out
-}
-
-func formatClaims(claims []holdfast.Claim) string {
-	var out []string
-	for _, c := range claims {
-		out = append(out, c.Name+":"+c.Mode.Short())
-	}
-	return strings.Join(out, ",")
 }
 
 func ms(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }

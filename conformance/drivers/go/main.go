@@ -29,8 +29,10 @@ type driver struct {
 	mu      sync.Mutex
 	clients map[string]*holdfast.Client
 	handles map[string]*namedHandle
-	owners  map[[2]string]*holdfast.Owner // by client and name
-	jobs    map[[2]string]context.Context // declarations, by client and name
+	owners  map[[2]string]*holdfast.Owner        // by client and name
+	jobs    map[[2]string]context.Context        // declarations, by client and name
+	pools   map[[2]string]*holdfast.Pool[string] // by client and name
+	works   map[uint64]*work
 	workers map[string]*worker
 	cancels map[uint64]context.CancelFunc
 	steps   map[uint64]chan struct{}
@@ -42,6 +44,7 @@ type driver struct {
 type namedHandle struct {
 	*holdfast.Handle
 	name     string
+	item     string // from a pool
 	election *holdfast.Election
 	released bool // guarded by driver.mu
 }
@@ -59,7 +62,8 @@ func main() {
 	}
 	d := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},
 		workers: map[string]*worker{}, cancels: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{},
-		jobs: map[[2]string]context.Context{}, callTimeouts: map[string]time.Duration{}}
+		jobs: map[[2]string]context.Context{}, callTimeouts: map[string]time.Duration{},
+		pools: map[[2]string]*holdfast.Pool[string]{}, works: map[uint64]*work{}}
 	err := d.serve(bufio.NewReader(os.Stdin))
 	d.closeAll()
 	if err != nil {
@@ -82,6 +86,9 @@ func (d *driver) serve(in io.Reader) error {
 		d.mu.Lock()
 		d.cancels[c.GetId()] = stop
 		d.steps[c.GetId()] = make(chan struct{}, 1)
+		if w := c.GetWork(); w != nil { // before the next command can refer to it
+			d.works[c.GetId()] = newWork(d.clients[w.GetClient()], w)
+		}
 		d.mu.Unlock()
 		do := func() {
 			defer stop()

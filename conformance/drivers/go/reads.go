@@ -43,6 +43,13 @@ func read(ctx context.Context, c *holdfast.Client, l *pb.Look) ([]*pb.Row, error
 			return nil, err
 		}
 		return []*pb.Row{leaderRow(leader)}, nil
+	case pb.LookKind_LOOK_KIND_CANDIDATES:
+		values, err := c.Election(l.GetName()).Candidates(ctx, opts...)
+		var rows []*pb.Row
+		for i, value := range values {
+			rows = append(rows, row("what", "candidate", "value", value, "position", i+1))
+		}
+		return rows, err
 	case pb.LookKind_LOOK_KIND_SESSION:
 		id, err := c.SessionID(ctx)
 		return []*pb.Row{row("what", "session", "session", id)}, err
@@ -96,7 +103,7 @@ func explainRows(e *holdfast.Explanation) []*pb.Row {
 }
 
 func leaderRow(l holdfast.Leader) *pb.Row {
-	return row("what", "leader", "value", l.Value, "token", l.Token, "session", l.SessionID)
+	return row("what", "leader", "value", l.Value, "token", l.Token, "session", l.SessionID, "vacant", l.Vacant)
 }
 
 // watch reports lock events or leaders to the runner until ctx is cancelled.
