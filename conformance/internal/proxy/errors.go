@@ -34,6 +34,7 @@ var injectableCodes = map[string]connect.Code{
 	"PERMITS_MISMATCH": connect.CodeFailedPrecondition, "LOCK_ORDER_VIOLATED": connect.CodeFailedPrecondition,
 	"DECLARATION_VIOLATED": connect.CodeFailedPrecondition, "WRONG_CLUSTER": connect.CodeFailedPrecondition,
 	"NAMESPACE_UNAVAILABLE": connect.CodeUnavailable, "SELF_DEADLOCK": connect.CodeFailedPrecondition,
+	"PARENT_LOST": connect.CodeFailedPrecondition,
 }
 
 // CanInject reports whether reason is valid for Rule.Reason.
