@@ -21,7 +21,8 @@ import (
 // safe. An entry matches the end of a field's path.
 var unredactedFields = map[string][]string{
 	"any caller may see it": {
-		"ClusterRef.cluster_id", "ClusterRef.leader", "GetStatusResponse.node_id", "GetStatusResponse.leader_id",
+		"ClusterRef.cluster_id", "ClusterRef.leader", "ClusterRef.preferred_endpoint",
+		"GetStatusResponse.node_id", "GetStatusResponse.leader_id",
 		"Member.node_id", "Member.client_url", "EventsResponse.cursor", "WatchLocksResponse.cursor",
 		"Member.name", "OidcSignIn.provider", "OidcSignIn.issuer", "OidcSignIn.client_id", "OidcSignIn.scopes",
 	},

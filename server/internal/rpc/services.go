@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/protoconv"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/spread"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
 
@@ -72,6 +73,8 @@ type Config struct {
 	Budget *admission.Budget
 	// Backlog is described at router.Config.
 	Backlog func() time.Duration
+	// Spreader is described at router.Config.
+	Spreader *spread.Spreader
 	// Guard authenticates and authorizes callers. The default allows everything.
 	Guard *guard.Guard
 	// OIDCSignIn is nil unless users can sign in to the console with OIDC.
@@ -154,6 +157,7 @@ func New(config Config) *Services {
 			Guard:    config.Guard,
 			Limits:   limits,
 			Backlog:  config.Backlog,
+			Spreader: config.Spreader,
 			Tracer:   config.Tracer,
 			Cluster:  config.Cluster,
 

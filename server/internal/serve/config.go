@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
@@ -134,6 +135,8 @@ type Config struct {
 	statDisk func(path string) (size, available uint64, err error)
 	// backlog measures the wait for the log; tests replace it.
 	backlog func(*proposer.Proposer) time.Duration
+	// cpuDelay measures the wait for the CPU, for spreading clients; tests replace it.
+	cpuDelay func(*admission.Throttle) time.Duration
 	// lookupHost resolves the names in Join during discovery; tests replace it.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -148,6 +151,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.backlog == nil {
 		c.backlog = (*proposer.Proposer).Backlog
+	}
+	if c.cpuDelay == nil {
+		c.cpuDelay = (*admission.Throttle).Delay
 	}
 	if c.statDisk == nil {
 		c.statDisk = doctor.StatDisk

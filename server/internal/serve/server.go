@@ -32,6 +32,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/spread"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/security/certstore"
@@ -269,6 +270,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
 	s.proposer.Start(raftlog.New(node))
+	cpuDelay := func() time.Duration { return s.config.cpuDelay(&s.budget.Throttle) }
 	s.services = rpc.New(rpc.Config{
 		NodeID:   node.ID(),
 		Node:     node,
@@ -282,6 +284,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Logger:   s.log,
 		Budget:   s.budget,
 		Backlog:  func() time.Duration { return s.config.backlog(s.proposer) },
+		Spreader: spread.New(spread.Config{Delay: cpuDelay, Followers: s.members.FollowerURLs, Logger: s.log}),
 		Guard:    s.guard,
 		Cluster:  func() (string, uint32) { return node.ClusterID(), node.Incarnation().Epoch },
 		Ready:    s.Ready,

@@ -35,8 +35,10 @@ type Peers struct {
 // peer is a member's last Describe response, which is nil if it has never responded.
 type peer struct {
 	*peerv1.DescribeResponse
-	reachable   bool // the last poll succeeded
-	respondedAt time.Time
+	reachable    bool // the last poll succeeded
+	respondedAt  time.Time
+	readyAt      time.Time     // when it last reported that it was ready
+	minRoundTrip time.Duration // of the polls at its current address, which leaves out the effect of load
 }
 
 // NewPeers returns Peers whose clients dial through port.
@@ -153,16 +155,23 @@ func (p *Peers) nonMemberAddresses() []string {
 }
 
 // recordPoll stores a poll result. After a failure, it keeps the previous response.
-func (p *Peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, err error) {
+func (p *Peers) recordPoll(nodeID string, resp *peerv1.DescribeResponse, roundTrip time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	known := p.known[nodeID]
 	if err != nil || resp.GetNodeId() != nodeID {
-		known := p.known[nodeID]
 		known.reachable = false
 		p.known[nodeID] = known
 		return
 	}
-	p.known[nodeID] = peer{DescribeResponse: resp, reachable: true, respondedAt: time.Now()}
+	if known.DescribeResponse == nil || known.GetPeerAddress() != resp.GetPeerAddress() || roundTrip < known.minRoundTrip {
+		known.minRoundTrip = roundTrip
+	}
+	known.DescribeResponse, known.reachable, known.respondedAt = resp, true, time.Now()
+	if resp.GetReady() {
+		known.readyAt = known.respondedAt
+	}
+	p.known[nodeID] = known
 }
 
 // prune deletes the poll results and clients of former members.

@@ -38,9 +38,10 @@ func (m *Manager) pollEach(ctx context.Context, recorded func()) {
 		if member.ID == m.node.ID() {
 			return
 		}
+		start := time.Now()
 		resp, err := m.DescribeMember(ctx, member)
 		if err == nil || ctx.Err() == nil { // a cancelled poll does not mean that the member is down
-			m.peers.recordPoll(member.ID, resp, err)
+			m.peers.recordPoll(member.ID, resp, time.Since(start), err)
 			recorded()
 		}
 	})

@@ -13,7 +13,7 @@ func TestCancelledPollKeepsMembersReachable(t *testing.T) {
 	t.Parallel()
 	nodes := startVoters(t, 2)
 	leader, follower := nodes[0].node.ID(), nodes[1]
-	follower.peers.recordPoll(leader, &peerv1.DescribeResponse{NodeId: leader}, nil)
+	follower.peers.recordPoll(leader, &peerv1.DescribeResponse{NodeId: leader}, 0, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	follower.Status(ctx, &v1.GetStatusResponse{Stamp: &v1.Stamp{}})

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/spread"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
@@ -31,6 +32,8 @@ type Config struct {
 	// It may be nil.
 	Backlog func() time.Duration
 	Tracer  *tracing.Tracer // nil if tracing is off
+	// Spreader may be nil, which keeps all clients at the leader.
+	Spreader *spread.Spreader
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 	// RecordActions makes Router.Recorded commit audit records.

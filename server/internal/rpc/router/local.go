@@ -23,6 +23,7 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	if len(commands) == 0 {
 		reply := r.throttledReply(call, ticket)
 		setThrottleTime(reply.GetExecute(), load)
+		r.setPreferredEndpoint(ctx, call, reply)
 		return reply
 	}
 	start := time.Now()
@@ -41,6 +42,7 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	r.redact(call.GetIdentity(), reply, applied...)
 	insertThrottled(reply.GetExecute(), ticket)
 	setThrottleTime(reply.GetExecute(), load)
+	r.setPreferredEndpoint(ctx, call, reply)
 	return reply
 }
 

@@ -7,10 +7,12 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/overload"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/ratelimit"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/spread"
 )
 
 // Load returns the node's overload controller.
@@ -45,11 +47,15 @@ func WithUpstreamDelay(ctx context.Context, delay *durationpb.Duration) context.
 	return context.WithValue(ctx, upstreamDelayKey{}, delay.AsDuration())
 }
 
+func upstreamDelay(ctx context.Context) time.Duration {
+	delay, _ := ctx.Value(upstreamDelayKey{}).(time.Duration)
+	return delay
+}
+
 // admit applies overload control and the rate limits to the commands of one call.
 func (r *Router) admit(ctx context.Context, commands []lockcmd.Command) (ratelimit.Ticket, *overload.Call) {
-	upstream, _ := ctx.Value(upstreamDelayKey{}).(time.Duration)
 	principal, _ := commands[0].Sender()
-	load := r.load.Begin(principal, len(commands), upstream)
+	load := r.load.Begin(principal, len(commands), upstreamDelay(ctx))
 	ticket := r.Limits.Admit(commands, load)
 	if slices.ContainsFunc(ticket.Admitted, isAcquire) {
 		load.Started()
@@ -72,5 +78,15 @@ func setThrottleTime(resp *v1.ExecuteResponse, load *overload.Call) {
 		if pause := load.Pause(); pause > 0 {
 			resp.ThrottleTime = durationpb.New(pause)
 		}
+	}
+}
+
+// setPreferredEndpoint names the follower that the sender of a batch should use, if there is one (HF-10.14). The
+// node that forwarded the batch passes it on.
+func (r *Router) setPreferredEndpoint(ctx context.Context, call *peerv1.Call, reply *peerv1.Reply) {
+	if ref := reply.GetExecute().GetCluster(); ref != nil {
+		ref.PreferredEndpoint = r.Spreader.Assign(spread.Batch{
+			Session: call.GetExecute().GetSessionId(), Large: isLarge(call), FromOverloaded: upstreamDelay(ctx) >= overload.PauseDelay,
+		})
 	}
 }

@@ -687,9 +687,12 @@ type ClusterRef struct {
 	// Base URL of the leader. Empty if the responding node is the leader or does not know the URL.
 	Leader string `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	// Raft term of the responding node; see ClusterService.AwaitLeader.
-	Term          uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Term uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
+	// Base URL of the follower that a busy leader asks this client to use in its place (HF-10.14).
+	// Only responses to `Execute` set it, and one without it withdraws the request.
+	PreferredEndpoint string `protobuf:"bytes,5,opt,name=preferred_endpoint,json=preferredEndpoint,proto3" json:"preferred_endpoint,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ClusterRef) Reset() {
@@ -748,6 +751,13 @@ func (x *ClusterRef) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *ClusterRef) GetPreferredEndpoint() string {
+	if x != nil {
+		return x.PreferredEndpoint
+	}
+	return ""
 }
 
 // Deadlines contains expiry times in milliseconds of cluster time. 0 means no deadline. A client
@@ -1351,14 +1361,15 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x05Stamp\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n" +
-	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"m\n" +
+	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\"\x9c\x01\n" +
 	"\n" +
 	"ClusterRef\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x12\n" +
-	"\x04term\x18\x04 \x01(\x04R\x04term\"e\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\x12-\n" +
+	"\x12preferred_endpoint\x18\x05 \x01(\tR\x11preferredEndpoint\"e\n" +
 	"\tDeadlines\x12\x1d\n" +
 	"\n" +
 	"session_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n" +
