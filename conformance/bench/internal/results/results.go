@@ -26,6 +26,8 @@ const (
 
 	Secured = ", secured" // the suffix of any secured series
 	Spread  = ", spread"  // the suffix of a series whose clients use all nodes
+
+	HoldfastAtLeader = Holdfast + ", leader only" // with clients that ignore the followers to which they are sent
 )
 
 // Loads that both the measurements and the capacity model refer to.

@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,11 +17,12 @@ import (
 
 // workload is a closed loop against each of one or more clusters.
 type workload struct {
-	clients   int           // per cluster
-	callers   int           // per client
-	contended bool          // all callers use the same lock
-	spread    bool          // clients use all nodes instead of the leader
-	window    time.Duration // the warm-up takes another quarter of this
+	clients   int  // per cluster
+	callers   int  // per client
+	contended bool // all callers use the same lock
+	spread    bool // clients use all nodes instead of the leader
+	window    time.Duration
+	warmUp    time.Duration // the default is a quarter of the window
 	during    func() error  // if set, the window lasts while it runs
 }
 
@@ -95,7 +97,7 @@ func (s *Suite) measure(ctx context.Context, w workload, clusters ...system.Syst
 	s.loads++
 	var before, after cpuTimes
 	r, err := load.Loop{
-		Callers: all.Callers, WarmUp: w.window / 4,
+		Callers: all.Callers, WarmUp: cmp.Or(w.warmUp, w.window/4),
 		Name: func(caller int) string {
 			if w.contended {
 				caller = 0

@@ -20,12 +20,14 @@ import (
 const (
 	// nodeQuota, in cores, leaves most of a two-core machine to the clients.
 	nodeQuota = 0.25
+	// quotaWarmUp is the time that Holdfast's leader needs to spread all clients.
+	quotaWarmUp = 5 * time.Second
 	// clientsPerProcess keeps a process within its limit of open files.
 	clientsPerProcess = 2000
 )
 
-// quota measures X separate clients while each node has the same CPU quota. The other systems are measured with all
-// clients at the leader, and spread over the nodes. Holdfast's SDK chooses for itself.
+// quota measures X separate clients while each node has the same CPU quota. Each system is measured with all
+// clients at the leader, and spread over the nodes. Holdfast spreads them by itself.
 func (s *Suite) quota(ctx context.Context) error {
 	defer s.Close()
 	if err := s.warmZooKeeper(ctx); err != nil {
@@ -37,19 +39,16 @@ func (s *Suite) quota(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	clients := sized(s, results.ManyClients, 16)
+	clients := results.ManyClients
 	return alternate(s.Rounds, []string{results.Holdfast, results.Etcd, results.ZooKeeper}, func(product string) error {
 		run := func(cluster system.System) error {
-			for _, series := range []string{product, product + results.Spread} {
-				if series == results.Holdfast+results.Spread {
-					continue
-				}
-				values, err := s.measure(ctx, workload{clients: clients, callers: 1, spread: series != product, window: 4 * s.Window}, cluster)
+			for _, p := range placements(product, cluster) {
+				values, err := s.measure(ctx, workload{clients: clients, callers: 1, spread: p.spread, warmUp: quotaWarmUp, window: 4 * s.Window}, p.cluster)
 				if err != nil {
 					return err
 				}
 				values[results.Quota] = nodeQuota
-				s.record(series, clients, values)
+				s.record(p.series, clients, values)
 			}
 			return nil
 		}
@@ -70,6 +69,20 @@ func (s *Suite) quota(ctx context.Context) error {
 			return run(cluster)
 		})
 	})
+}
+
+// placement is a way to distribute the clients over the nodes.
+type placement struct {
+	series  string
+	cluster system.System
+	spread  bool
+}
+
+func placements(product string, cluster system.System) []placement {
+	if h, ok := cluster.(*system.Holdfast); ok {
+		return []placement{{product, h, false}, {results.HoldfastAtLeader, system.Pinned{Holdfast: h}, false}}
+	}
+	return []placement{{product, cluster, false}, {product + results.Spread, cluster, true}}
 }
 
 // limitEachNode returns a function that kills the nodes and removes their cgroups. Call it even after an error.

@@ -188,8 +188,11 @@ func (h *Holdfast) Leader(ctx context.Context) (int, error) {
 func (h *Holdfast) URL(node int) string { return h.addresses[node] }
 
 // NewClient creates an SDK client.
-func (h *Holdfast) NewClient() (*holdfast.Client, error) {
-	opts := []holdfast.Option{holdfast.Endpoints(h.addresses...), holdfast.WithNamespace(h.namespace), holdfast.WithAuthToken(h.token),
+func (h *Holdfast) NewClient() (*holdfast.Client, error) { return h.newClient(h.addresses, true) }
+
+func (h *Holdfast) newClient(endpoints []string, follow bool) (*holdfast.Client, error) {
+	opts := []holdfast.Option{holdfast.Endpoints(endpoints...), holdfast.WithLeaderFollowing(follow),
+		holdfast.WithNamespace(h.namespace), holdfast.WithAuthToken(h.token),
 		holdfast.WithLogger(slog.New(slog.DiscardHandler))} // callers of one client wait for each other on purpose
 	if h.Secured {
 		opts = append(opts, holdfast.WithTLS(h.credentials.tlsConfig()))
@@ -199,7 +202,19 @@ func (h *Holdfast) NewClient() (*holdfast.Client, error) {
 
 // Connect implements System.
 func (h *Holdfast) Connect(ctx context.Context, _, callers int) (Client, error) {
-	client, err := h.NewClient()
+	return h.connect(ctx, h.addresses, true, callers)
+}
+
+// Pinned is a view of a cluster whose clients use only the given node, like those of the other systems.
+type Pinned struct{ *Holdfast }
+
+// Connect implements System.
+func (p Pinned) Connect(ctx context.Context, node, callers int) (Client, error) {
+	return p.connect(ctx, p.addresses[node:node+1], false, callers)
+}
+
+func (h *Holdfast) connect(ctx context.Context, endpoints []string, follow bool, callers int) (Client, error) {
+	client, err := h.newClient(endpoints, follow)
 	if err != nil {
 		return Client{}, err
 	}
