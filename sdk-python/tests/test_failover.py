@@ -12,7 +12,8 @@ import pytest
 
 from holdfast._gen.holdfast.v1 import cluster_pb, lock_pb, types_pb
 from holdfast._transport.credentials import Credentials
-from holdfast._transport.transport import OpenStream, Transport
+from holdfast._transport.failover import OpenStream
+from holdfast._transport.transport import Transport
 from nodes import TransportHarness, hang, proto
 
 PROGRAM = """

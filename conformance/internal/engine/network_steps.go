@@ -68,6 +68,13 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 			r.Action, r.Delay = name, scenario.Duration(text)
 		}
 	}
+	preferred, err := ex.nodeNames(s.Opt("prefer"))
+	if err != nil {
+		return err
+	}
+	if len(preferred) > 0 {
+		r.Action, r.Prefer = "prefer", preferred[0]
+	}
 	r.Reason = s.Opt("error")
 	if r.Reason != "" {
 		r.Action = "error"
@@ -81,7 +88,7 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 	if text := s.Opt("skip"); text != "" {
 		r.Skip, _ = strconv.Atoi(text)
 	}
-	if !slices.Contains([]string{"drop-request", "drop-response", "duplicate", "delay-request", "delay-response", "throttle-time", "error"}, r.Action) {
+	if !slices.Contains([]string{"drop-request", "drop-response", "duplicate", "delay-request", "delay-response", "throttle-time", "prefer", "error"}, r.Action) {
 		return fmt.Errorf("unknown fault %q", r.Action)
 	}
 	a.link.Add(r)

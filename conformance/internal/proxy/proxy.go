@@ -257,16 +257,31 @@ func (ep *endpoint) recordResponse(c *Call, rule *Rule, response *http.Response,
 	if opened, ok := m.(*v1.OpenSessionResponse); ok {
 		ep.link.AddSession(opened.GetSessionId())
 	}
-	executed, throttles := m.(*v1.ExecuteResponse)
-	throttles = throttles && rule != nil && rule.Action == "throttle-time"
-	if b.gzip && !b.enveloped && (throttles || leaderOf(m) != "") {
+	executed, isBatch := m.(*v1.ExecuteResponse)
+	changed := isBatch && ep.rewriteBatch(executed, rule)
+	if b.gzip && !b.enveloped && (changed || leaderOf(m) != "") {
 		response.Header.Del("Content-Encoding") // the rewritten body is uncompressed
 	}
-	if throttles {
-		executed.ThrottleTime = durationpb.New(rule.Delay)
+	if changed {
 		body = b.replace(body, m)
 	}
 	return ep.rewriteLeader(b, m, body)
+}
+
+// rewriteBatch applies a rule, which may be nil, and reports whether it changed resp. It removes the follower that
+// a busy cluster has assigned, so that a case's routing does not depend on the load of the other cases.
+func (ep *endpoint) rewriteBatch(resp *v1.ExecuteResponse, rule *Rule) (changed bool) {
+	preferred := ""
+	if rule != nil && rule.Action == "prefer" {
+		preferred = ep.link.URL(rule.Prefer)
+	}
+	if ref := resp.GetCluster(); ref != nil && ref.GetPreferredEndpoint() != preferred {
+		ref.PreferredEndpoint, changed = preferred, true
+	}
+	if rule != nil && rule.Action == "throttle-time" {
+		resp.ThrottleTime, changed = durationpb.New(rule.Delay), true
+	}
+	return changed
 }
 
 // leaderOf returns the leader address in a response, or "".

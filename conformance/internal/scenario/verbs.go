@@ -132,8 +132,8 @@ var verbs = map[string]verb{
 	"resolve": {usage: "resolve A [nodes=n1] [none]", minArgs: 1, maxArgs: 1, opts: []string{"nodes", "none"}},
 	"heal":    {usage: "heal A", minArgs: 1, maxArgs: 1},
 	"fault": {usage: "fault A OPERATION drop-request | drop-response | duplicate | delay-request=1s | delay-response=1s | " +
-		"throttle-time=1s | error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
-		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "throttle-time", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
+		"throttle-time=1s | prefer=n2 | error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
+		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "throttle-time", "prefer", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
 	"clear-faults": {usage: "clear-faults A", minArgs: 1, maxArgs: 1},
 	"wire": {usage: "wire A OPERATION -> calls ...", minArgs: 2, maxArgs: 2, hasOutcome: true, outcomes: []string{"calls"},
 		opts: []string{"node", "since", "within"}},

@@ -171,7 +171,7 @@ func (t *Transport) observeResponse(ep *Endpoint, opts CallOptions, resp any) er
 		return err
 	}
 	ep.reachable.Store(true)
-	t.observeLeader(r.GetCluster().GetLeader(), ep, !opts.Sticky)
+	t.observeHints(r.GetCluster(), ep, opts)
 	t.lastResponder.Store(ep)
 	ep.monitor.Observe(r.GetCluster())
 	return nil

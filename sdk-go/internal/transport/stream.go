@@ -76,7 +76,7 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 			if err = t.verifyCluster(ep, r.GetCluster()); err != nil {
 				break
 			}
-			t.observeLeader(r.GetCluster().GetLeader(), ep, !opts.Sticky)
+			t.observeHints(r.GetCluster(), ep, opts)
 			ep.monitor.Observe(r.GetCluster())
 		}
 		if first && opts.Pool == ControlPool {

@@ -98,7 +98,8 @@ type Transport struct {
 
 	mu          sync.Mutex
 	hosts       map[string]*host // by URL: the configured ones, and leaders learned from responses
-	leader      *Endpoint        // nil if unknown
+	leader      *Endpoint        // or the follower that it has assigned; nil if unknown
+	assigned    *Endpoint        // the follower named by the last response to a batch, if usable
 	next        int              // index in endpoints of the first one to try after the leader
 	lastErr     error            // the most informative error since the last success
 	lastErrFrom *Endpoint
@@ -259,24 +260,42 @@ func (t *Transport) followRedirect(leader string, from *Endpoint) bool {
 	return ep != from
 }
 
-// observeLeader adopts the leader named by a successful response. The current endpoint works, while
-// the leader's own address may be unreachable, for example behind a load balancer. An unverified
+// observeHints applies the addresses in a successful response. A follower that a busy leader has assigned
+// takes the leader's place until it fails, or the response to a batch no longer names it (HF-11.7).
+func (t *Transport) observeHints(ref *v1.ClusterRef, from *Endpoint, opts CallOptions) {
+	assigned := t.observeLeader(ref.GetPreferredEndpoint(), from, true)
+	t.mu.Lock()
+	if opts.Pool == BatchPool {
+		t.assigned = assigned
+	}
+	stay := t.assigned != nil && t.assigned == t.leader
+	t.mu.Unlock()
+	if !stay {
+		t.observeLeader(ref.GetLeader(), from, !opts.Sticky)
+	}
+}
+
+// observeLeader adopts the leader named by a successful response, and returns it if it did. The current endpoint
+// works, while the leader's own address may be unreachable, for example behind a load balancer. An unverified
 // address is therefore probed first (HF-11.7), or ignored unless mayProbe.
-func (t *Transport) observeLeader(leader string, from *Endpoint, mayProbe bool) {
+func (t *Transport) observeLeader(leader string, from *Endpoint, mayProbe bool) *Endpoint {
 	if t.cfg.Generic != nil { // the response to some RPCs depends on the node, so calls stay where they are
-		return
+		return nil
 	}
 	ep := t.resolveLeader(leader, from)
 	if ep == nil {
-		return
+		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if ep.reachable.Load() {
 		t.leader = ep
-	} else if mayProbe {
+		return ep
+	}
+	if mayProbe {
 		t.startProbeLocked(ep)
 	}
+	return nil
 }
 
 // verifyCluster rejects a response from another cluster or from an older epoch (HF-11.7).

@@ -61,7 +61,10 @@ export class Transport {
   readonly #endpoints: readonly Endpoint[];
   readonly #prober: Prober;
   readonly #failover: Failover;
+  /** The leader, or the follower that it has assigned. */
   #leader: Endpoint | undefined;
+  /** The follower named by the last response to a batch, if it is usable. */
+  #assigned: Endpoint | undefined;
   #lastResponder: Endpoint | undefined;
   /** Last served a sticky call or the event stream, and has not failed since. Its connection is already open. */
   #control: Endpoint | undefined;
@@ -214,12 +217,14 @@ export class Transport {
   /**
    * Handles the leader hint of a successful response. An unverified address is first probed in the
    * background, because it may be unreachable, for example behind a load balancer (HF-11.7).
+   * Returns the endpoint if it was adopted.
    */
-  #observeLeader(leader: string, source: Endpoint, mayProbe: boolean): void {
+  #observeLeader(leader: string, source: Endpoint, mayProbe: boolean): Endpoint | undefined {
     const endpoint = this.#resolveLeader(leader, source);
-    if (endpoint === undefined) return;
+    if (endpoint === undefined) return undefined;
     if (endpoint.reachable) this.#leader = endpoint;
     else if (mayProbe) this.#prober.probe(endpoint);
+    return endpoint.reachable ? endpoint : undefined;
   }
 
   /**
@@ -247,13 +252,15 @@ export class Transport {
     this.#eventStream.controller.abort();
   }
 
-  /** Rejects a response from another cluster or an older epoch (HF-11.7), and records its leader hint. */
-  #checkCluster(response: object, endpoint: Endpoint, sticky = false): void {
+  /** Rejects a response from another cluster or an older epoch (HF-11.7), and records its hints. */
+  #checkCluster(response: object, endpoint: Endpoint, sticky = false, batch = false): void {
     const ref = clusterOf(response);
     if (ref === undefined || ref.clusterId === "") return;
     this.incarnation.verify(ref, endpoint.baseUrl);
     this.lastError = undefined;
-    this.#observeLeader(ref.leader, endpoint, !sticky);
+    // A follower that a busy leader has assigned takes its place until it fails or is no longer named.
+    if (batch) this.#assigned = this.#observeLeader(ref.preferredEndpoint, endpoint, true);
+    if (this.#assigned === undefined || this.#assigned !== this.#leader) this.#observeLeader(ref.leader, endpoint, !sticky);
     endpoint.observeTerm(ref.term, ref.leader === "");
   }
 
@@ -348,7 +355,7 @@ export class Transport {
     this.#budget.recordSuccess();
     // Neither lock wait times nor probe latencies reflect the load of the serving node.
     if (policy !== WAIT && policy !== PROBE) this.#timeouts.recordResponse(level, policy, timing.rttMs);
-    this.#checkCluster(response, endpoint, policy.sticky);
+    this.#checkCluster(response, endpoint, policy.sticky, policy.channel === "batch");
     if (policy.sticky) this.#control = endpoint;
     endpoint.reachable = true;
     this.#lastResponder = endpoint;

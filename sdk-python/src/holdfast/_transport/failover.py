@@ -41,6 +41,15 @@ class _Call:
     prompt: bool  # unlike a stream or a long-running call, a healthy node answers it at once
 
 
+@dataclass(frozen=True)
+class OpenStream:
+    """An open stream. Cancelling `moved` closes it, so that it can reopen on another endpoint."""
+
+    endpoint: Endpoint
+    moved: asyncio.Future[None]
+    awaited: Callable[[], bool]
+
+
 class _Routing(Protocol):
     """The methods of `Transport` that the monitors use."""
 

@@ -11,7 +11,6 @@ import contextlib
 import logging
 import math
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
-from dataclasses import dataclass
 from typing import Protocol
 
 from .._errors import HoldfastError, InvalidArgumentError, Reason, error, retryable
@@ -27,7 +26,7 @@ from .direct import ROUTE_LIFETIME, DirectCall, Route
 from .endpoint import Endpoint, Stubs, parse_endpoint
 from .endpoint_set import EndpointSet
 from .errors import could_not_connect, may_be_proxy_error, translate_error
-from .failover import Failover
+from .failover import Failover, OpenStream
 from .limiter import MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK, Limiter, LimitGroup
 from .overload import RetryBudget, Throttle
 from .probe import Prober
@@ -39,15 +38,6 @@ STREAM_MOVE_INTERVAL = 10 * 10**9
 PROBE_LOCK_NAME = "holdfast"  # the server lets every principal probe this name
 STREAM_OPEN_TIMEOUT = 5.0  # keeps a hung stream from occupying a half-open breaker
 STREAM_IDLE_TIMEOUT = 20.0  # the server sends a message at least every 10 s
-
-
-@dataclass(frozen=True)
-class OpenStream:
-    """An open stream. Cancelling `moved` closes it, so that it can reopen on another endpoint."""
-
-    endpoint: Endpoint
-    moved: asyncio.Future[None]
-    awaited: Callable[[], bool]
 
 
 class Target(Protocol):
@@ -80,7 +70,8 @@ class Transport:
         self._timeout = AdaptiveTimeout(max_scale=MAX_ATTEMPT_TIMEOUT / ATTEMPT_TIMEOUT)
         self.prober = Prober(configured, clock, self._probe, self._avoid, self.throttle)
         self._failover = Failover(configured, self, self.throttle, self._timeout)
-        self._leader: Endpoint | None = None
+        self._leader: Endpoint | None = None  # or the follower that it has assigned
+        self._assigned: Endpoint | None = None  # named by the last response to a batch
         # It last served a sticky call or the event stream, and has not failed since. Following the
         # leader instead would make all clients connect to it after each election.
         self._sticky: Endpoint | None = None
@@ -194,19 +185,29 @@ class Transport:
             self._sticky = None
         return endpoint is not source
 
-    def _observe_leader(self, leader: str, source: Endpoint, *, probe: bool = True) -> None:
-        """Apply the leader hint of a successful response.
+    def _observe_hints(self, ref: ClusterRef, source: Endpoint, sticky: bool, batch: bool) -> None:
+        """Follow the leader, or the follower that it names in responses to batches (HF-11.7)."""
+        if batch:
+            self._assigned = self._observe_leader(ref.preferred_endpoint, source)
+        if self._assigned is None or self._assigned is not self._leader:
+            self._observe_leader(ref.leader, source, probe=not sticky)
+
+    def _observe_leader(
+        self, leader: str, source: Endpoint, *, probe: bool = True
+    ) -> Endpoint | None:
+        """Adopt the leader hint of a successful response, and return its endpoint if it is used.
 
         An unverified address is probed first, because it may be unreachable from here, for example
         behind a load balancer (HF-11.7). Without `probe`, it is ignored.
         """
         endpoint = self._resolve_leader_hint(leader, source)
         if endpoint is None:
-            return
+            return None
         if endpoint.reachable:
             self._leader = endpoint
         elif probe:
             self.prober.start(endpoint)
+        return endpoint if endpoint.reachable else None
 
     async def _probe(self, endpoint: Endpoint) -> None:
         """Send a cheap stale read. `_attempt` updates the endpoint's health."""
@@ -362,7 +363,7 @@ class Transport:
             self._sticky = endpoint
         if ref is not None:
             endpoint.reachable = True
-            self._observe_leader(ref.leader, endpoint, probe=not policy.sticky)
+            self._observe_hints(ref, endpoint, policy.sticky, policy.batch)
             self._last_responder = endpoint
             endpoint.observe(ref.term, leads=not ref.leader)
             if policy.batch:
@@ -456,7 +457,7 @@ class Transport:
                 if events and opening:
                     self._sticky, opening = endpoint, False
                 if message.cluster is not None:
-                    self._observe_leader(message.cluster.leader, endpoint, probe=not sticky)
+                    self._observe_hints(message.cluster, endpoint, sticky, batch=False)
                     endpoint.observe(message.cluster.term, leads=not message.cluster.leader)
                 yield message
         except Exception as e:

@@ -127,7 +127,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
       call.cancel("message is from another cluster or an older epoch", null);
       return;
     }
-    transport.onLeaderHint(method.cluster().apply(message).getLeader(), picked.node(), !sticky);
+    transport.onHints(method.cluster().apply(message), picked.node(), sticky, false);
     if (first && control) {
       transport.controlNode.set(picked.node());
     }

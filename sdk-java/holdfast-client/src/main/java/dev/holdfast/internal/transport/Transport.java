@@ -53,7 +53,8 @@ public final class Transport implements RpcClient {
   final List<Host> hosts; // the configured endpoints
   private volatile List<Node> nodes; // their addresses; written under the lock
   private final Map<Node, FailoverMonitor> monitors = new ConcurrentHashMap<>();
-  private Node leader; // the last known leader, or null
+  private Node leader; // the last known leader or the follower that it has assigned, or null
+  private Node assigned; // the follower named by the last response to a batch, or null if it is not usable
   private int next;
   private boolean identified; // an endpoint has responded to the cluster check
   private Throwable lastError;
@@ -299,20 +300,40 @@ public final class Transport implements RpcClient {
   }
 
   /**
+   * Applies the addresses in a successful response. A follower that a busy leader has assigned takes the leader's
+   * place until it fails, or the response to a batch no longer names it (HF-11.7).
+   */
+  void onHints(ClusterRef ref, Node from, boolean sticky, boolean batch) {
+    Node preferred = onLeaderHint(ref.getPreferredEndpoint(), from, true);
+    lock.lock();
+    try {
+      if (batch) {
+        assigned = preferred;
+      }
+      if (assigned != null && assigned == leader) {
+        return;
+      }
+    } finally {
+      lock.unlock();
+    }
+    onLeaderHint(ref.getLeader(), from, !sticky);
+  }
+
+  /**
    * Records the leader hint of a successful response. An unverified address is probed in the background first,
    * because it may be unreachable, for example behind a load balancer (HF-11.7). Without {@code mayProbe}, it is
-   * ignored.
+   * ignored. Returns the node if it was adopted, and otherwise null.
    */
-  void onLeaderHint(String address, Node from, boolean mayProbe) {
+  Node onLeaderHint(String address, Node from, boolean mayProbe) {
     Node n = resolveLeaderHint(address, from);
     if (n == null) {
-      return;
+      return null;
     }
     lock.lock();
     try {
       if (n.reachable) {
         leader = n;
-        return;
+        return n;
       }
     } finally {
       lock.unlock();
@@ -320,6 +341,7 @@ public final class Transport implements RpcClient {
     if (mayProbe) {
       prober.probe(n);
     }
+    return null;
   }
 
   @Override

@@ -292,7 +292,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       Failure mismatch = transport.checkCluster(node, method.cluster().apply(message));
       if (mismatch == null) {
         node.reachable = true;
-        transport.onLeaderHint(method.cluster().apply(message).getLeader(), node, !method.isSticky());
+        transport.onHints(method.cluster().apply(message), node, method.isSticky(), Method.EXECUTE.equals(method));
         if (method.isSticky()) {
           transport.controlNode.set(node);
         }
