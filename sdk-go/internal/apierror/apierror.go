@@ -3,6 +3,7 @@
 package apierror
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -171,10 +172,13 @@ func From(err error) *Error {
 }
 
 // codeOf returns the Connect code of err. Connect reports a connection that breaks in the middle of
-// a response body as CodeUnknown, which would pass for a server bug; codeOf corrects that.
+// a response body as CodeUnknown, which would pass for a server bug, and one that the peer resets as
+// CodeCanceled, which would pass for the caller's doing. codeOf corrects both.
 func codeOf(err *connect.Error) connect.Code {
 	_, network := errors.AsType[*net.OpError](err)
-	if err.Code() == connect.CodeUnknown && (network || errors.Is(err, io.ErrUnexpectedEOF)) {
+	broken := err.Code() == connect.CodeUnknown && (network || errors.Is(err, io.ErrUnexpectedEOF))
+	reset := err.Code() == connect.CodeCanceled && network && !errors.Is(err, context.Canceled)
+	if broken || reset {
 		return connect.CodeUnavailable
 	}
 	return err.Code()
