@@ -8,7 +8,7 @@ import (
 // Lead campaigns with value, calls fn while this candidate is the leader, and campaigns again whenever
 // leadership is lost. Each term has a new handle with a higher fencing token. The context of fn is
 // cancelled when the term is lost (HF-11.3), ctx is done or Close is called. Lead waits for fn to return
-// before it resigns or campaigns again, but after a loss another process may already be leading.
+// before it resigns or campaigns again, but after a loss another process may already be leading (HF-11.45).
 //
 // If fn returns while it is still the leader, Lead resigns and returns the error of fn, or else that of
 // the release. After a loss, the result of fn is only logged. If ctx ends outside a term, Lead returns an

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"path"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,7 +39,7 @@ func newTestGroup(t *testing.T, partitions int) *testGroup {
 
 // join starts a member, and returns a function that cancels it and returns the result of Run.
 func (g *testGroup) join(c *holdfast.Client, member string) (leave func() error) {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(g.t.Context())
 	done := start(func() error {
 		return c.Group("g", g.partitions, holdfast.WithMember(member)).Run(ctx, func(ctx context.Context, partition int, h *holdfast.Handle) error {
 			stopped := g.started(partition, &partitionRun{member, h})
@@ -121,14 +121,14 @@ func (g *testGroup) awaitStarts(want int) {
 	})
 }
 
-// countingTransport counts the requests that are not renewals.
+// countingTransport counts the reads, watches and lock operations.
 type countingTransport struct {
 	*http.Transport
 	count *atomic.Int64
 }
 
 func (c countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if method := path.Base(r.URL.Path); method != "RenewSession" {
+	if strings.Contains(r.URL.Path, "LockService/") {
 		c.count.Add(1)
 	}
 	return c.Transport.RoundTrip(r)
@@ -164,7 +164,9 @@ func TestLargeGroupMovesOnlyWhatItMustAndThenRests(t *testing.T) {
 		t.Errorf("%d partitions moved for the join and %d for the departure, want %d", joined-before, left-joined, want)
 	}
 
-	requests.Store(0)
+	if requests.Swap(0) == 0 {
+		t.Fatal("no requests were counted")
+	}
 	time.Sleep(1500 * time.Millisecond)
 	if _, starts := g.state(); requests.Load() != 0 || starts != left {
 		t.Errorf("%d requests and %d moves at rest, want none", requests.Load(), starts-left)
