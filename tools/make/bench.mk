@@ -53,6 +53,12 @@ bench-failover: conformance-drivers
 	go -C conformance build -o $(ROOT)/.bin/ ./cmd/failover-bench
 	.bin/failover-bench -sdk $(CONFORMANCE_SDKS)
 
+# Measure how soon a partition group balances, and its requests at rest. GROUP_FLAGS sets the sizes (1 minute).
+.PHONY: bench-group
+bench-group: build
+	go -C conformance build -o $(ROOT)/.bin/ ./cmd/group-bench
+	.bin/group-bench $(GROUP_FLAGS)
+
 # Measure the cost of security, encryption and auditing, and the effect of a flooding tenant (7 minutes).
 .PHONY: bench-security
 bench-security:

@@ -44,9 +44,10 @@ type Cluster struct {
 
 // Node is one server process. Methods that change its state must not be called concurrently.
 type Node struct {
-	Name   string
-	URL    string
-	Client *http.Client // authenticates as the administrator if the node is secured
+	Name     string
+	URL      string
+	AdminURL string       // serves the metrics of a node that the runner started without security
+	Client   *http.Client // authenticates as the administrator if the node is secured
 
 	argv    []string
 	process *proc.Process
@@ -104,8 +105,8 @@ func tryStart(ctx context.Context, binary string, nodes int, security *Security,
 	}
 	for i := range nodes {
 		name := "n" + strconv.Itoa(i+1)
-		n := &Node{Name: name, URL: "http://" + address(port+3*i), Client: http.DefaultClient, argv: []string{binary, "server",
-			"--dir", filepath.Join(dir, name), "--client-port", strconv.Itoa(port + 3*i)}}
+		n := &Node{Name: name, URL: "http://" + address(port+3*i), AdminURL: "http://" + address(port+3*i+2), Client: http.DefaultClient,
+			argv: []string{binary, "server", "--dir", filepath.Join(dir, name), "--client-port", strconv.Itoa(port + 3*i)}}
 		if nodes == 1 {
 			n.argv = append(n.argv, "--bootstrap")
 		} else {
