@@ -76,7 +76,7 @@ class Transport:
         # leader instead would make all clients connect to it after each election.
         self._sticky: Endpoint | None = None
         self._last_responder: Endpoint | None = None
-        self._direct_route: Route | None = None  # withdrawn by any failure
+        self._direct_route: Route | None = None  # withdrawn by any failure or probe
         self._events: OpenStream | None = None
         self._limiters = {limit_group: Limiter(MAX_CONCURRENT_CALLS) for limit_group in LimitGroup}
         self._start_limiter = Limiter(MAX_STARTS_PER_TICK)
@@ -213,6 +213,7 @@ class Transport:
         """Send a cheap stale read. `_attempt` updates the endpoint's health."""
         request = GetLockRequest(name=PROBE_LOCK_NAME, stale=True)
         await self.attempt(endpoint, PROBE, lambda stubs: stubs.lock.get_lock(request))
+        self._direct_route = None  # The next hint may now be followed.
 
     def move_event_stream(self) -> None:
         """Close the event stream if it should reopen on the endpoint that responded last.
