@@ -125,6 +125,8 @@ type Config struct {
 	Version string
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
+	// Hooks is nil except in the test server of `holdfast dev`. No setting produces it.
+	Hooks Hooks
 
 	// promotion and follow are set by Restart.
 	promotion *standby.Promotion
@@ -160,6 +162,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.network == nil {
 		c.network = peerport.SystemNetwork{}
+	}
+	if c.Hooks == nil {
+		c.Hooks = noHooks{}
 	}
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	return c

@@ -101,7 +101,8 @@ func (s *Server) serve() {
 }
 
 func (s *Server) serveHTTP(clients, peers http.Handler) {
-	clients = s.config.withHostCheck(s.config.ClientAddr, s.withConsole(withCORS(s.config.AllowOrigins, clients)))
+	clients = s.config.Hooks.WrapHandler(s.background, s.withConsole(withCORS(s.config.AllowOrigins, clients)))
+	clients = s.config.withHostCheck(s.config.ClientAddr, clients)
 	s.startHTTPServer(clients, s.withTLS(s.budget.Throttle.Listener(s.clientTraffic.Listener(s.clientListener))),
 		admission.NewConnectionLimit("client", admission.MaxClientConnections, s.budget, s.log))
 	s.startHTTPServer(peers, s.peerListener(), nil)

@@ -269,7 +269,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 	s.referee.Load().Attach(s.members)
 	s.registerNodeMetrics()
 	s.port.SetClusterID(node.Incarnation().String())
-	s.proposer.Start(raftlog.New(node))
+	s.proposer.Start(s.config.Hooks.WrapLog(raftlog.New(node), node, s.proposer))
 	cpuDelay := func() time.Duration { return s.config.cpuDelay(&s.budget.Throttle) }
 	s.services = rpc.New(rpc.Config{
 		NodeID:   node.ID(),
@@ -289,6 +289,7 @@ func (s *Server) openNode(dir *datadir.Dir) error {
 		Cluster:  func() (string, uint32) { return node.ClusterID(), node.Incarnation().Epoch },
 		Ready:    s.Ready,
 
+		Interceptors:   s.config.Hooks.Interceptors(),
 		CheckClock:     s.checkClock,
 		CheckTokenDate: s.checkTokenDate,
 		Encryption:     s.rotator,

@@ -65,7 +65,10 @@ c1 is the directory. Each cluster's ports are 10 above those of the previous one
 
 A node that exits is restarted after one second, so you can test failover with kill -9.
 A node removed with 'cluster remove' stays stopped and is replaced on the next run.
-On Linux, killing this command also kills the nodes.`,
+On Linux, killing this command also kills the nodes.
+
+The SDKs' test servers set HOLDFAST_DEV_CONTROLS to a secret, with which they can hold a
+lock, cut a client off and advance time. That requires --temporary and a single node.`,
 		Example: `  holdfast dev
   holdfast dev --demo
   holdfast dev --redis
@@ -81,6 +84,9 @@ On Linux, killing this command also kills the nodes.`,
 			config.ServerArgs = []string{"--config=" + configFile}
 			if len(origins) > 0 {
 				config.ServerArgs = append(config.ServerArgs, "--allow-origin", strings.Join(origins, ","))
+			}
+			if err := enableControls(&config, extras.temporary); err != nil {
+				return err
 			}
 			if extras.temporary {
 				if cmd.Flags().Changed("dir") {
@@ -118,6 +124,7 @@ On Linux, killing this command also kills the nodes.`,
 	cmd.Flags().StringSliceVar(&origins, "allow-origin", nil,
 		"allowed CORS origins, such as http://localhost:3000, or * for any (default: none)")
 	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "copy node logs to stderr")
+	cmd.AddCommand(newControlledNodeCommand(env))
 	return cmd
 }
 

@@ -55,17 +55,8 @@ stops it immediately.`,
   holdfast server --config /etc/holdfast/holdfast.yaml`,
 		Args: cobra.NoArgs, PreRunE: rejectTLSFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, node, err := loadSettings(cmd.Flags())
+			settings, node, err := configureNode(cmd, env)
 			if err != nil {
-				return err
-			}
-			node.Version, node.Logger = env.Version, newLogger(settings.Log, cmd.ErrOrStderr())
-			node.EncryptionKey.OpenKMS = awskms.Open
-			node.OpenBucket = blobstore.Open
-			for _, warning := range append(config.CheckEnvironment(os.Environ()), settings.Warnings(true)...) {
-				node.Logger.Warn(warning)
-			}
-			if err := configureTracing(&node, settings.Tracing); err != nil {
 				return err
 			}
 			return runServer(cmd.Context(), node, settings.ShutdownWait, settings.Drain)
@@ -73,6 +64,22 @@ stops it immediately.`,
 	}
 	config.AddFlags(cmd.Flags())
 	return cmd
+}
+
+// configureNode loads the settings of the node that cmd runs, and logs the warnings about them.
+func configureNode(cmd *cobra.Command, env *cmdutil.Env) (*config.Config, serve.Config, error) {
+	settings, node, err := loadSettings(cmd.Flags())
+	if err != nil {
+		return nil, node, err
+	}
+	node.Version, node.Logger = env.Version, newLogger(settings.Log, cmd.ErrOrStderr())
+	node.EncryptionKey.OpenKMS = awskms.Open
+	node.OpenBucket = blobstore.Open
+	for _, warning := range append(config.CheckEnvironment(os.Environ()), settings.Warnings(true)...) {
+		node.Logger.Warn(warning)
+	}
+	err = configureTracing(&node, settings.Tracing)
+	return settings, node, err
 }
 
 func newLogger(settings config.Log, w io.Writer) *slog.Logger {

@@ -39,6 +39,9 @@ type Config struct {
 	Env        []string                // server environment; nil inherits this process's
 	Echo       io.Writer               // receives a copy of the server logs; may be nil
 
+	// Command is the subcommand that runs a node (default: server).
+	Command []string
+
 	// Secure enables TLS and authentication; see Cluster.Credentials.
 	Secure bool
 
@@ -121,8 +124,14 @@ func (c *Cluster) addNode(config Config, dir string, i int) error {
 	}
 	if config.Prefix != nil {
 		n.args = config.Prefix(i)
+		n.prefixed = len(n.args) > 0
 	}
-	n.args = append(n.args, config.Binary, "server", "--dir", n.Dir, "--name", name,
+	command := config.Command
+	if command == nil {
+		command = []string{"server"}
+	}
+	n.args = slices.Concat(n.args, []string{config.Binary}, command)
+	n.args = append(n.args, "--dir", n.Dir, "--name", name,
 		"--client-port", strconv.Itoa(config.ClientPort+portStep*i), "--listen", config.host(i))
 	if config.Secure {
 		n.TLSDir = filepath.Join(dir, "tls", name)

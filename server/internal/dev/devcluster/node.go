@@ -32,9 +32,10 @@ type Node struct {
 	addresses []string // of all three ports
 	client    *http.Client
 
-	args []string
-	env  []string
-	echo io.Writer // receives a copy of the log; may be nil
+	args     []string
+	prefixed bool // args begins with Config.Prefix
+	env      []string
+	echo     io.Writer // receives a copy of the log; may be nil
 
 	mu       sync.Mutex // guards the fields below
 	joinArgs []string   // --bootstrap or --join; ignored by a node that has data
@@ -64,7 +65,7 @@ func (n *Node) Start() error {
 	args := slices.Concat(n.args[1:], n.joinArgs)
 	p := &process{cmd: exec.Command(n.args[0], args...), log: log, started: time.Now(), exited: make(chan struct{})}
 	// Test binaries choose the program to run from argv[0].
-	if len(args) > 0 && args[0] == "server" {
+	if !n.prefixed {
 		p.cmd.Args[0] = "holdfast"
 	}
 	p.cmd.Env = n.env
