@@ -9,6 +9,9 @@
 // The servers run the production code, including the on-disk log. Each has its own loopback ports
 // and temporary directory, so tests can run in parallel. They are killed when the test ends.
 //
+// Package holdfasttest of the Go SDK runs the holdfast executable instead. It needs none of the server's
+// modules, and can cut clients off and advance time.
+//
 // Functions that wait for readiness or a leader call t.Fatal after 20s, so they must be called from
 // the test's goroutine.
 package holdfasttest

@@ -40,7 +40,7 @@ tools/emulators/node_modules/ready: tools/emulators/package-lock.json
 	@touch $@
 
 .PHONY: go-test
-go-test:
+go-test: build
 	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/... ./conformance/...
 
 # The tests mostly wait for grants to expire.

@@ -1,30 +1,25 @@
-// Package adaptertest runs a server and a TCP proxy for the tests of k8slock and gocronlock. It starts the
-// executable instead of importing holdfasttest, so that those modules do not depend on the server.
+// Package adaptertest runs a server and a TCP proxy for the tests of k8slock and gocronlock.
 package adaptertest
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/sdk-go/holdfasttest"
 )
 
 // Timeout bounds every wait in a test. It is reached only if the test fails.
 const Timeout = time.Minute
 
 const endpointsVariable = "HOLDFAST_ENDPOINTS"
-
-var nodeRow = regexp.MustCompile(`^n1\s+\d+\s+(http://\S+)`)
 
 // Main starts a node, applies policy, which is YAML, and runs the tests with the node's URL in
 // HOLDFAST_ENDPOINTS. Call it from TestMain. The executable is HOLDFAST_BIN, or else that of `make build`.
@@ -37,32 +32,12 @@ func Main(m *testing.M, policy string) {
 
 func run(m *testing.M, policy string) error {
 	binary := cmp.Or(os.Getenv("HOLDFAST_BIN"), "../../bin/holdfast")
-	server := exec.Command(binary, "dev", "--temporary", "--client-port", "0", "--until-stdin-ends")
-	server.Stderr = os.Stderr
-	stdin, err := server.StdinPipe()
+	server, err := holdfasttest.New(binary)
 	if err != nil {
 		return err
 	}
-	stdout, err := server.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := server.Start(); err != nil {
-		return fmt.Errorf("%w; run `make build`, or set HOLDFAST_BIN", err)
-	}
-	defer func() {
-		stdin.Close()
-		_, _ = io.Copy(io.Discard, stdout)
-		_ = server.Wait()
-	}()
-	var row []string
-	for lines := bufio.NewScanner(stdout); row == nil && lines.Scan(); {
-		row = nodeRow.FindStringSubmatch(lines.Text())
-	}
-	if row == nil {
-		return fmt.Errorf("%s exited without printing its URL", binary)
-	}
-	if err := os.Setenv(endpointsVariable, row[1]); err != nil {
+	defer server.Close()
+	if err := os.Setenv(endpointsVariable, server.URL()); err != nil {
 		return err
 	}
 	apply := exec.Command(binary, "policy", "apply", "-f", "-")
