@@ -19,6 +19,7 @@ import holdfast, holdfast.fence, holdfast.testing
 url, name, env = sys.argv[1:]
 assert Path(holdfast.__file__).is_relative_to(env), holdfast.__file__
 assert importlib.metadata.version("holdfast-client") == holdfast.__version__
+assert [p.value for p in importlib.metadata.entry_points(group="pytest11")] == ["pytest_holdfast"]
 guard = holdfast.fence.Guard()
 
 with holdfast.Client(url) as c, c.lock(name) as h:
@@ -70,7 +71,7 @@ def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> No
     assert "holdfast/py.typed" in names
     (licence,) = (n for n in names if n.endswith("/LICENSE"))
     assert zipfile.ZipFile(wheel).read(licence) == (SDK.parent / "LICENSE").read_bytes()
-    assert {n.split("/")[0] for n in names} == {"holdfast", names[-1].split("/")[0]}
+    assert {n.split("/")[0] for n in names} == {"holdfast", "pytest_holdfast", names[-1].split("/")[0]}
     env = tmp_path / "env"
     run(python, "-m", "venv", env, cwd=tmp_path)
     theirs = env / "bin" / "python"

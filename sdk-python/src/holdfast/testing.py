@@ -1,34 +1,43 @@
 """Starts a real Holdfast server for application tests.
 
-    @pytest.fixture(scope="session")
-    def holdfast_url():
-        with holdfast.testing.Server() as server:
-            yield server.url
+    with holdfast.testing.Server() as server, holdfast.Client(server.url) as client:
+        client.lock("report").acquire(min_hold=300).release()
+        server.advance(300)
 
 This requires the `holdfast` executable. Tests can share one server if they use distinct lock names
-or namespaces.
+or namespaces, and do not advance its time.
+
+In pytest, the fixture `holdfast_server` is a new `Server` for each test, `holdfast_link` is a
+`Link` to it, and `holdfast_client` is a `Client` that uses that link.
 """
 
 from __future__ import annotations
 
 import contextlib
+import http.client
 import os
 import re
+import secrets
 import shutil
 import signal
 import subprocess
 import threading
 from types import TracebackType
+from urllib.parse import urlencode, urlsplit
 
 from typing_extensions import Self
 
+from ._api.options import Seconds, to_seconds
+
+CONTROL_TIMEOUT = 60.0  # seconds
 STOP_TIMEOUT = 20.0  # seconds until SIGKILL; longer than `holdfast dev` waits for its nodes
 
 
 class Server:
     """A `holdfast dev` cluster on 127.0.0.1 with temporary data. Use it as a context manager.
 
-    The nodes also exit if this process is killed.
+    The nodes also exit if this process is killed. The controls `advance`, `hold` and `link` require
+    a single node. They block, are thread-safe, and raise `RuntimeError` if the server refuses.
     """
 
     url: str
@@ -48,6 +57,7 @@ class Server:
         if not found:
             raise FileNotFoundError("holdfast executable not found; set HOLDFAST_BIN to its path")
         self._pid = os.getpid()
+        self._secret = secrets.token_hex() if nodes == 1 else ""
         output = self._start(found, nodes)
         if len(self.urls) < nodes:
             self._terminate()
@@ -65,6 +75,7 @@ class Server:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
+            env={**os.environ, "HOLDFAST_DEV_CONTROLS": self._secret},
             start_new_session=True,  # Ctrl-C reaches only the tests, which then call stop().
         )
         assert self._process.stdout is not None
@@ -95,6 +106,45 @@ class Server:
         assert self._process.stdin is not None
         self._process.stdin.close()
 
+    def advance(self, duration: Seconds) -> None:
+        """Move the server's time forward by a number of seconds or a `timedelta`.
+
+        On return, the leases, minimum and maximum holds, wait limits and lock delays in that period
+        have ended, in order. Clients learn of that moments later.
+
+        Connected clients keep their sessions. A session whose client is cut off or has exited, and
+        a detached grant, expire after their TTL. The clocks of clients do not move, so a handle's
+        `remaining` can be too long afterwards.
+        """
+        self._control("advance", ms=f"{to_seconds(duration, 'duration') * 1000:.0f}")
+
+    def hold(self, name: str, *, shared: bool = False, namespace: str = "") -> Hold:
+        """Acquire a lock as another client. Fails if the lock is not free."""
+        mode = "true" if shared else "false"
+        return Hold(self, self._control("hold", name=name, shared=mode, namespace=namespace))
+
+    def link(self) -> Link:
+        """Return a new route to the server, which the test can cut."""
+        link = Link(self)
+        link.restore()  # Without the controls, this fails more clearly than a client would.
+        return link
+
+    def _control(self, control: str, /, **query: str) -> str:
+        connection = http.client.HTTPConnection(urlsplit(self.url).netloc, timeout=CONTROL_TIMEOUT)
+        with contextlib.closing(connection):
+            headers = {"Authorization": f"Bearer {self._secret}"}
+            connection.request("POST", f"/dev/{control}?{urlencode(query)}", headers=headers)
+            response = connection.getresponse()
+            text = response.read().decode().strip()
+        if response.status == http.client.NOT_FOUND:
+            raise RuntimeError(
+                "the test controls require a single node, "
+                "and a holdfast executable as new as this SDK"
+            )
+        if response.status != http.client.OK:
+            raise RuntimeError(text)
+        return text
+
     def stop(self) -> None:
         """Stop the cluster and delete its data. Does nothing in a forked child."""
         if self._pid != os.getpid():
@@ -116,4 +166,46 @@ class Server:
         self.stop()
 
 
-__all__ = ["Server"]
+class Hold:
+    """A lock that `Server.hold` has acquired. A `with` statement releases it."""
+
+    def __init__(self, server: Server, session: str) -> None:
+        """@private"""
+        self._server, self._session = server, session
+
+    def release(self) -> None:
+        """Release the lock. This is idempotent."""
+        self._server._control("release", session=self._session)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
+
+
+class Link:
+    """A route to the server that a test can cut. `Server.link` creates one."""
+
+    url: str
+    """Base URL for the clients that use this link."""
+
+    def __init__(self, server: Server) -> None:
+        """@private"""
+        self._server, self._name = server, secrets.token_hex(8)
+        self.url = f"{server.url}/links/{self._name}"
+
+    def cut(self) -> None:
+        """Delay all traffic of the link's clients until `restore` is called.
+
+        Their handles are at risk after half the TTL in real time, and lost after the whole TTL in
+        real or advanced time.
+        """
+        self._server._control("cut", link=self._name)
+
+    def restore(self) -> None:
+        """Reconnect the link's clients."""
+        self._server._control("restore", link=self._name)
+
+
+__all__ = ["Hold", "Link", "Server"]
