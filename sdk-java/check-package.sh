@@ -64,6 +64,7 @@ JAVA
 application readme "<dependencies>$(readme xml 1)</dependencies>"
 succeeds 'held with token [1-9]*' -cp 'readme/target/classes:readme/target/lib/*' Example
 ! ls readme/target/lib | grep -E 'slf4j|log4j|logback' || fail "the client must leave logging libraries to the application"
+! ls readme/target/lib | grep junit || fail "JUnit must not be a dependency of applications"
 
 # The BOM, the module path and the license.
 cp -r "$sdk/consumer" consumer

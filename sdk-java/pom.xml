@@ -42,6 +42,7 @@
     <failsafe.version>3.3.2</failsafe.version>
     <opentelemetry.version>1.68.0</opentelemetry.version>
     <junit.version>6.1.3</junit.version>
+    <jspecify.version>1.0.0</jspecify.version>
     <sqlite.version>3.54.1.0</sqlite.version>
   </properties>
 

@@ -7,10 +7,12 @@ module dev.holdfast.client {
   requires jdk.unsupported; // Netty needs it for direct buffers, and as an automatic module cannot require it
   requires static io.opentelemetry.api;
   requires static io.opentelemetry.context;
+  requires static org.junit.jupiter.api;
 
   exports dev.holdfast;
   exports dev.holdfast.errors;
   exports dev.holdfast.fence;
   exports dev.holdfast.info;
   exports dev.holdfast.testing;
+  exports dev.holdfast.testing.junit;
 }

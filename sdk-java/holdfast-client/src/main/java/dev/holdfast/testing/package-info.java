@@ -9,6 +9,6 @@
  * }</pre>
  *
  * <p>The {@code holdfast} executable is required. If each test uses its own lock names or namespace,
- * all tests can share one server.
+ * and none advances time, all tests can share one server. {@code dev.holdfast.testing.junit} starts one for each test.
  */
 package dev.holdfast.testing;
