@@ -30,7 +30,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/sdk-go/fence"
-	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/sdk-go/holdfasttest"
 )
 
 func TestReadme(t *testing.T) {
@@ -147,7 +147,13 @@ func TestReadmeSnippets(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	output, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", file).CombinedOutput()
+	built, err := filepath.Abs("../bin/holdfast")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-v", file)
+	cmd.Env = append([]string{"HOLDFAST_BIN=" + built}, os.Environ()...) // the last value wins
+	output, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(output), "blocked by: [") {
 		t.Errorf("%v\n%s", err, output)
 	}
