@@ -82,6 +82,8 @@ func renderCommand(b *strings.Builder, cmd *cobra.Command) {
 	fmt.Fprintf(b, "\n%s %s\n\n%s.\n\n```text\n%s\n```\n",
 		heading, cmd.CommandPath(), cmd.Short, strings.Join(sections, "\n\n"))
 	for _, sub := range cmd.Commands() {
-		renderCommand(b, sub)
+		if !sub.Hidden {
+			renderCommand(b, sub)
+		}
 	}
 }
