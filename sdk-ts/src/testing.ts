@@ -150,7 +150,9 @@ export class Server implements AsyncDisposable {
     checkValue("name", name, STRING);
     const { shared = false, namespace = "" } = checkOptions(options, { shared: BOOLEAN, namespace: STRING });
     const session = await this.#control("hold", { name, namespace, shared: `${shared}` });
-    const release = async (): Promise<void> => void (await this.#control("release", { session }));
+    const release = async (): Promise<void> => {
+      await this.#control("release", { session });
+    };
     return { release, [asyncDispose]: release };
   }
 
@@ -158,11 +160,10 @@ export class Server implements AsyncDisposable {
   link(): Link {
     if (this.#secret === "") throw new Error(NO_CONTROLS);
     const link = randomUUID();
-    return {
-      url: `${this.url}/links/${link}`,
-      cut: async () => void (await this.#control("cut", { link })),
-      restore: async () => void (await this.#control("restore", { link })),
+    const control = (name: string) => async (): Promise<void> => {
+      await this.#control(name, { link });
     };
+    return { url: `${this.url}/links/${link}`, cut: control("cut"), restore: control("restore") };
   }
 
   async #control(name: string, query: Record<string, string>): Promise<string> {
