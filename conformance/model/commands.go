@@ -69,7 +69,7 @@ func (s *Session) expiredResult() Result {
 // applyCommand executes a command, grants any waiters that it unblocks, and builds the result.
 func (t *Table) applyCommand(c Command) (result Result) {
 	t.changed = false
-	if t.shortensTooEarly(c) {
+	if t.isTooEarly(c) {
 		return Result{At: t.at, Outcome: "REJECTED", Rejection: "INVALID_VERSION"}
 	}
 	if c.Sharding == nil && t.misdirected(c) {
@@ -80,6 +80,7 @@ func (t *Table) applyCommand(c Command) (result Result) {
 		t.serve(s.Namespace)
 	}
 	t.drainBacklog()
+	t.current = nil
 	switch {
 	case r != nil && r.Final.Outcome != "":
 		result = r.Final
@@ -127,7 +128,7 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 		t.MemoryFull = c.Full
 		return nil, done, nil
 	case "SetSemantics":
-		if c.Number < t.Version || c.Number > 3 {
+		if c.Number < t.Version || c.Number > 4 {
 			return nil, rejected("INVALID_VERSION"), nil
 		}
 		t.Version = c.Number
@@ -349,6 +350,9 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	if name := t.deniedName(c, "lock", s.Namespace, slices.Concat(c.Claims, c.Declaration.Claims)); name != "" {
 		return denied(name), nil
 	}
+	if !t.requireParents(r) {
+		return Result{Outcome: "REJECTED", Rejection: "PARENT_LOST", Cause: "parent"}, nil
+	}
 	if rejection, ok := t.sizeClaims(r); !ok {
 		return rejection, nil
 	}
@@ -467,6 +471,7 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 	t.changed = true
 	r.Since, r.WaitDeadline = t.T, earliest(t.T+r.Command.Wait, r.inherited.due())
 	t.emitRequestEvent(r, "queued", Result{})
+	t.current = r
 	t.move(r, i)
 	t.enforcePassLimit()
 	return Result{}, r

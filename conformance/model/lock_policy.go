@@ -16,6 +16,7 @@ type (
 		MinTTL, MaxTTL, MinHold, MaxHold, LockDelay Millis
 		MaxWaiters, Permits, Rank                   uint32
 		Ordering                                    string
+		Resize                                      uint32 // not inherited (HF-27.11)
 	}
 )
 
@@ -29,7 +30,7 @@ func (t *Table) lockSettings(namespace, name string) (s LockSettings) {
 		if (p.Namespace == "*" || p.Namespace == namespace) && under(name, p.Prefix) {
 			s = LockSettings{cmp.Or(p.MinTTL, s.MinTTL), cmp.Or(p.MaxTTL, s.MaxTTL), cmp.Or(p.MinHold, s.MinHold),
 				cmp.Or(p.MaxHold, s.MaxHold), cmp.Or(p.LockDelay, s.LockDelay), cmp.Or(p.MaxWaiters, s.MaxWaiters),
-				cmp.Or(p.Permits, s.Permits), cmp.Or(p.Rank, s.Rank), cmp.Or(p.Ordering, s.Ordering)}
+				cmp.Or(p.Permits, s.Permits), cmp.Or(p.Rank, s.Rank), cmp.Or(p.Ordering, s.Ordering), 0}
 		}
 	}
 	return s

@@ -21,9 +21,9 @@ func (t *Table) leaveTombstone(g *Grant) {
 
 func (g *Grant) minHoldEnd() Millis { return atMost(g.TakenUntil, g.inheritance().due()) }
 
-// deniedRenewal returns the first name on which a Renew may not lengthen the minimum hold, or "" (HF-15.2).
+// deniedRenewal returns the first name on which a Renew may not lengthen the minimum hold or set metadata, or "" (HF-15.2).
 func (t *Table) deniedRenewal(g *Grant, c Command) string {
-	if c.MinHold == 0 || t.T+c.MinHold <= g.minHoldEnd() {
+	if !c.SetMetadata && (c.MinHold == 0 || t.T+c.MinHold <= g.minHoldEnd()) {
 		return ""
 	}
 	return t.deniedName(c, "lock", g.Session.Namespace, g.Explicit)
@@ -35,9 +35,6 @@ func (g *Grant) extendLease(now Millis, c Command) {
 		g.LeaseDeadline = max(g.LeaseDeadline, now+cmp.Or(c.Lease, g.Lease))
 	}
 }
-
-// shortensTooEarly reports whether a command uses ShortenAfter before its semantics version (HF-10.7).
-func (t *Table) shortensTooEarly(c Command) bool { return c.ShortenAfter != 0 && t.version < 3 }
 
 // renewWith executes a Renew (HF-28.3).
 func (t *Table) renewWith(g *Grant, c Command) {
@@ -58,4 +55,9 @@ func (t *Table) renewWith(g *Grant, c Command) {
 		g.TakenUntil = now + c.MinHold
 	}
 	g.renew(now)
+	if c.SetMetadata && c.Metadata != g.Metadata { // HF-5.7
+		g.Metadata = c.Metadata
+		t.emit(Event{Kind: "metadata changed", Namespace: g.Session.Namespace, Principal: g.Session.Principal, Owner: g.Owner,
+			Request: c.Request, Claims: g.Explicit, Result: Result{Grant: g.info()}})
+	}
 }

@@ -130,3 +130,43 @@ func (t *Table) withChildren(e edge) []edge {
 	}
 	return all
 }
+
+// requireParents records the required parents of a new acquire, and reports whether all are held (HF-5.6).
+func (t *Table) requireParents(r *Request) bool {
+	for _, p := range r.Command.Parents {
+		holder := find(t.Sessions, func(s *Session) bool { return s.ID == cmp.Or(p.Session, r.Session.ID) })
+		switch {
+		case t.version < 4, p.Session == 0 && r.Command.Session != 0:
+		case holder != nil && (holder.Principal != r.Session.Principal || holder.Namespace != r.Session.Namespace):
+		case t.heldGrant(holder, p.Grant) == nil:
+			return false
+		default:
+			r.required = append(r.required, p.Grant)
+		}
+	}
+	return true
+}
+
+func (t *Table) hasLostParent(r *Request) bool {
+	return slices.ContainsFunc(r.required, func(id int64) bool {
+		return !slices.ContainsFunc(t.Grants, func(g *Grant) bool { return g.ID == id && g.Ending == "" })
+	})
+}
+
+// failChildren fails the waiters that have entered a removed grant and require it.
+func (t *Table) failChildren(g *Grant) {
+	for _, r := range sorted(t.Queue, byArrival) {
+		if slices.Contains(r.required, g.ID) && r.lists(g.ID) {
+			t.fail(r, "parent")
+		}
+	}
+}
+
+// fail ends a wait with an error (HF-4.15).
+func (t *Table) fail(r *Request, cause string) {
+	if outcome := (Result{Outcome: "REVOKED", Cause: cause}); r == t.current {
+		t.finish(r, outcome)
+	} else {
+		t.decide(r, outcome)
+	}
+}

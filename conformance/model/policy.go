@@ -125,6 +125,7 @@ func (t *Table) setPolicy(c Command) Result {
 			t.decide(r, Result{Outcome: "REVOKED"})
 		}
 	}
+	t.resize()
 	return Result{Outcome: "DONE"}
 }
 

@@ -31,7 +31,7 @@ func (t *Table) jobs(namespace string) map[jobID]job {
 	update := func(d Declaration, s *Session, change func(*job)) {
 		if d.ID != "" && s.Namespace == namespace {
 			j := all[d.in(s)]
-			j.Declaration, j.declared = d, withImplied(d.Claims)
+			j.Declaration, j.declared = d, t.declaredClaims(namespace, d)
 			change(&j)
 			all[d.in(s)] = j
 		}
@@ -54,7 +54,7 @@ func (t *Table) jobs(namespace string) map[jobID]job {
 func (t *Table) jobOf(r *Request) (own job, others []job) {
 	all := t.jobs(r.Session.Namespace)
 	own = all[r.Declaration.in(r.Session)]
-	own.declared = withImplied(r.Declaration.Claims)
+	own.declared = t.declaredClaims(r.Session.Namespace, r.Declaration)
 	delete(all, r.Declaration.in(r.Session))
 	return own, slices.Collect(maps.Values(all))
 }
@@ -113,7 +113,9 @@ func (t *Table) admissible(r *Request) bool {
 	own.allocated = slices.Concat(own.allocated, r.Claims)
 	var totals []Claim
 	for _, c := range withImplied(r.named()) {
-		totals = append(totals, combined(own.allocated, c.Name))
+		total := combined(own.allocated, c.Name)
+		total.Permits = combined(own.declared, c.Name).Permits
+		totals = append(totals, total)
 	}
 	return fit(totals, others) && own.canFinish(others)
 }
@@ -139,7 +141,9 @@ func (t *Table) prevent(r *Request) string {
 		}
 	}
 	for _, c := range r.Claims {
-		if d := combined(own.declared, c.Name); !covers(d.Mode, c.Mode) || c.Take > 0 && (c.Permits != d.Permits || combined(all, c.Name).Take > d.Take) {
+		d := combined(own.declared, c.Name)
+		agrees := c.Permits == d.Permits || t.resizeOf(r.Session.Namespace, c.Name) != 0
+		if !covers(d.Mode, c.Mode) || c.Take > 0 && (!agrees || combined(all, c.Name).Take > d.Take) {
 			return "DECLARATION_VIOLATED"
 		}
 	}
@@ -172,7 +176,8 @@ func (t *Table) declare(r *Request) bool {
 	own, others := t.jobOf(r)
 	for i, c := range d.Claims {
 		if c.Take > 0 {
-			d.Claims[i].Permits = cmp.Or(c.Permits, combined(own.Claims, c.Name).Permits, t.lockSettings(r.Session.Namespace, c.Name).Permits)
+			d.Claims[i].Permits = cmp.Or(c.Permits, combined(own.Claims, c.Name).Permits,
+				t.resizeOf(r.Session.Namespace, c.Name), t.lockSettings(r.Session.Namespace, c.Name).Permits)
 		}
 		if c.Take > d.Claims[i].Permits {
 			return false

@@ -156,6 +156,10 @@ func (t *Table) grant(r *Request) Result {
 	}
 	g = t.coveringGrant(r.Owner, c.Claims)
 	switch {
+	case t.hasLostParent(r):
+		return Result{Outcome: "REVOKED", Cause: "parent"}
+	case !t.assignSlots(r):
+		return Result{Outcome: "REVOKED", Cause: "slots"}
 	case g != nil && c.NoReentry:
 		var self []blockerInfo
 		for _, n := range sorted(c.Claims, byName) {

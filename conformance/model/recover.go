@@ -49,7 +49,7 @@ func (t *Table) protect(s *Session) {
 			end = until(options(r.Converts))
 		}
 		if r.Session == s && end > t.GraceEnd {
-			t.Tombstones = append(t.Tombstones, &Tombstone{ID: t.nextToken(), Namespace: s.Namespace, Claims: r.Claims, Until: end, Imposed: true})
+			t.Tombstones = append(t.Tombstones, &Tombstone{ID: t.nextToken(), Namespace: s.Namespace, Claims: withUnknownSlots(r.Claims), Until: end, Imposed: true})
 		}
 	}
 	for _, g := range grants {

@@ -38,7 +38,17 @@ func (t *Table) sizeClaims(r *Request) (rejection Result, ok bool) {
 		if c.Take == 0 {
 			continue
 		}
-		inUse, _ := t.Semaphore(r.Session.Namespace, c.Name)
+		inUse, taken := t.Semaphore(r.Session.Namespace, c.Name)
+		if size := t.resizeOf(r.Session.Namespace, c.Name); size != 0 {
+			r.Claims[i].Permits = size
+			switch {
+			case c.Take > size:
+				return Result{Outcome: "REJECTED", Rejection: "PERMITS_MISMATCH", Cause: "take"}, false
+			case c.Numbered && taken+c.Take <= size && t.slotsFor(r, r.Claims[i]) == "":
+				return Result{Outcome: "REJECTED", Rejection: "PERMITS_MISMATCH", Cause: "slots"}, false
+			}
+			continue
+		}
 		byPolicy := t.lockSettings(r.Session.Namespace, c.Name).Permits
 		size := cmp.Or(inUse, byPolicy, c.Permits)
 		if c.Permits == 0 && byPolicy == 0 {
@@ -52,11 +62,12 @@ func (t *Table) sizeClaims(r *Request) (rejection Result, ok bool) {
 	return Result{}, true
 }
 
-// Explicit returns the claims that an acquire named, sorted and with the sizes of their semaphores.
+// Explicit returns the claims that an acquire named, sorted and with the sizes of their semaphores. Once it is
+// granted, they have its slots.
 func (r *Request) Explicit() []Claim {
 	claims := sorted(r.Command.Claims, byName)
 	for i, c := range claims {
-		claims[i].Permits = claimOn(r.Claims, c.Name).Permits
+		claims[i].Permits, claims[i].Slots = claimOn(r.Claims, c.Name).Permits, claimOn(r.Claims, c.Name).Slots
 	}
 	return claims
 }

@@ -69,6 +69,7 @@ type (
 		Converts                    *Grant
 		Parents                     []int64      // HF-5.4
 		Enclosing                   []int64      // HF-5.5
+		required                    []int64      // HF-5.6
 		decided, Final              Result       // the outcome before and after it is emitted
 		Suspended                   string       // the reason why it is held back, or empty (HF-4.13)
 		defaults                    LockSettings // from the policy on arrival (HF-28.6)
@@ -129,8 +130,9 @@ type (
 		backlog     []workItem
 		endedGrants map[int64]Result // end reasons by grant ID
 		at          Index
-		version     uint32 // of the current batch
-		budget      int    // units of work left in the current batch
+		current     *Request // that the current command has queued
+		version     uint32   // of the current batch
+		budget      int      // units of work left in the current batch
 		lastEndSeq  uint64
 		changed     bool   // the current command may have unblocked waiters
 		hasBacklog  bool   // the previous batch left unfinished work
@@ -149,7 +151,7 @@ func (t *Table) Apply(b Batch) (effects Effects) {
 	t.T, t.at, t.budget, t.events = max(t.T, b.Stamp), Index{Entry: b.Index}, t.tuning.Work, nil
 	t.beginTerms(b)
 	for _, c := range b.Commands {
-		if s := t.sessionFor(c); s != nil && s.Ended == "" && s.Principal == c.Principal && c.Kind != "RevokeSession" && !t.shortensTooEarly(c) {
+		if s := t.sessionFor(c); s != nil && s.Ended == "" && s.Principal == c.Principal && c.Kind != "RevokeSession" && !t.isTooEarly(c) {
 			s.Deadline = max(s.Deadline, t.T+s.TTL)
 			g, known := t.heldGrant(s, c.Grant), s.dedupEntry(c.Request) != nil || t.pendingRequest(s, c.Request) != nil
 			if c.Kind == "Renew" && c.ShortenAfter == 0 && g != nil && (c.Request == 0 || c.Request > max(s.Floor, c.Acked) && !known) &&
@@ -406,6 +408,7 @@ func (t *Table) removeGrant(g *Grant) {
 	t.endedGrants[g.ID] = Result{Ended: g.Ending, Detail: g.Detail}
 	t.emit(Event{Kind: "grant ended", Namespace: g.Session.Namespace, Principal: g.Session.Principal, Owner: g.Owner, Claims: g.Explicit,
 		Result: Result{Grant: g.endedInfo(), Ended: g.Ending, Detail: g.Detail}})
+	t.failChildren(g)
 	t.endImplicit(g.Session, g.Ending, g.Detail)
 }
 

@@ -117,3 +117,10 @@ func sessionNumber(key, id uint64) uint64 {
 	}
 	return n
 }
+
+// isTooEarly reports whether a command uses a field before its semantics version (HF-10.7).
+func (t *Table) isTooEarly(c Command) bool {
+	needs4 := c.SetMetadata || slices.ContainsFunc(c.Claims, func(c Claim) bool { return c.Numbered }) ||
+		slices.ContainsFunc(c.Policy.Locks, func(p LockPolicy) bool { return p.Resize != 0 })
+	return c.ShortenAfter != 0 && t.version < 3 || needs4 && t.version < 4
+}

@@ -35,6 +35,8 @@ type (
 		Mode Mode
 
 		Permits, Take uint32 // HF-27.1
+		Numbered      bool   // HF-27.10
+		Slots         Slots
 	}
 	Limits struct{ WaitersPerName, GrantsPerSession, SessionsPerPrincipal uint32 } // HF-12
 	Tuning struct {
@@ -75,6 +77,7 @@ type (
 		MinHold                        Millis // HF-28
 		ShortenAfter                   uint64
 		WaiveMinHold, NotifyContention bool
+		SetMetadata                    bool // HF-5.7
 
 		Sharding *ShardingArguments // set only for the commands of HF-30
 	}
@@ -114,7 +117,7 @@ type (
 		Blockers                                []Blocker
 		Cycle                                   []Step
 		Limit                                   uint32
-		Cause                                   string // of SUSPENDED (HF-4.14)
+		Cause                                   string // of SUSPENDED (HF-4.14), or of a failure (HF-4.15)
 		Quota                                   string // for example, "5 grants per namespace"
 	}
 	Event struct {
@@ -199,7 +202,8 @@ func withImplied(explicit []Claim) (all []Claim) {
 		all = withClaim(all, c.Name, c.Mode)
 	}
 	for i, c := range all {
-		all[i].Permits, all[i].Take = claimOn(explicit, c.Name).Permits, claimOn(explicit, c.Name).Take
+		all[i] = claimOn(explicit, c.Name)
+		all[i].Name, all[i].Mode = c.Name, c.Mode
 	}
 	return all
 }

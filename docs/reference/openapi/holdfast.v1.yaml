@@ -322,6 +322,16 @@ components:
           type: integer
           title: take
           description: Number of permits of `name` to take; see `Claim.take`. Must be unset when `claims` is used.
+        numbered:
+          type: boolean
+          title: numbered
+          description: Whether the permits of `name` are numbered; see `Claim.numbered`. Must be unset when `claims` is used.
+        slots:
+          type: array
+          items:
+            type: integer
+          title: slots
+          description: Preferred slots of `name`; see `Claim.slots`. Must be unset when `claims` is used.
         wait:
           title: wait
           description: |-
@@ -428,7 +438,8 @@ components:
           description: |-
             Grants that this request enters, at most 256 (HF-5.4). The request does not wait for them, but
              still waits for every other holder, including other requests with the same parents. List their
-             parents too. Grants that are no longer held are ignored.
+             parents too. If one ends before the request is granted, the request fails with PARENT_LOST. A grant
+             of the request's own session is ignored instead, if it is listed without `session_id` (HF-5.6).
         minHold:
           title: min_hold
           description: |-
@@ -595,6 +606,12 @@ components:
           type: integer
           title: take
           description: Number of permits, if the lock is a semaphore (HF-27.1).
+        slots:
+          type: array
+          items:
+            type: integer
+          title: slots
+          description: Slots that a numbered claim holds or, in a request, prefers (HF-27.10).
       title: AuditLock
       additionalProperties: false
       description: AuditLock is a lock in an audit record.
@@ -1032,7 +1049,8 @@ components:
             Total number of permits of the semaphore with this name, from 1 to 1,000,000. Setting this field
              or `take` makes the claim a claim for permits (HF-27.1). All concurrent users of the name must
              agree on the number, or the request fails with PERMITS_MISMATCH. Default: the number that the
-             policy sets for the name (HF-27.2). A response sets both fields or neither.
+             policy sets for the name (HF-27.2). An operator can override it (HF-27.11). A response sets both
+             fields or neither.
         take:
           type: integer
           title: take
@@ -1040,6 +1058,20 @@ components:
             Number of permits to take, from 1 to `permits`. Default: 1 if `permits` is set. A request with a
              claim for permits never re-enters a grant or inherits a token: it takes more permits. The claim
              can be dropped, but not converted to another mode (HF-27.4).
+        numbered:
+          type: boolean
+          title: numbered
+          description: |-
+            If true, the grant says in `slots` which permits it holds (HF-27.10). `take` must be at most 64.
+             Declarations ignore this field and `slots`.
+        slots:
+          type: array
+          items:
+            type: integer
+          title: slots
+          description: |-
+            In a request, up to 64 preferred slots, best first. It requires `numbered`, and never causes a
+             wait. In a grant, the `take` slots that it holds, in ascending order. Slots start at 0.
       title: Claim
       additionalProperties: false
       description: Claim is a lock name and the mode in which it is requested or held.
@@ -1160,6 +1192,12 @@ components:
           format: int64
           description: Raft term of the responding node; see ClusterService.AwaitLeader.
           pattern: ^[0-9]{1,20}$
+        preferredEndpoint:
+          type: string
+          title: preferred_endpoint
+          description: |-
+            Base URL of the follower that a busy leader asks this client to use in its place (HF-10.14).
+             Only responses to `Execute` set it, and one without it withdraws the request.
       title: ClusterRef
       additionalProperties: false
       description: |-
@@ -1747,6 +1785,7 @@ components:
         - ERROR_REASON_LOCK_ORDER_VIOLATED
         - ERROR_REASON_DECLARATION_VIOLATED
         - ERROR_REASON_SELF_DEADLOCK
+        - ERROR_REASON_PARENT_LOST
         - ERROR_REASON_NOT_LEADER
         - ERROR_REASON_NO_QUORUM
         - ERROR_REASON_OUTCOME_UNKNOWN
@@ -1840,6 +1879,10 @@ components:
           title: retry_after
           description: For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
           $ref: '#/components/schemas/google.protobuf.Duration'
+        error:
+          title: error
+          description: For OUTCOME, set if the request has failed with an error. The outcome is then REVOKED (HF-4.15).
+          $ref: '#/components/schemas/holdfast.v1.Error'
       title: EventsResponse
       additionalProperties: false
       description: EventsResponse is one session event.
@@ -2924,7 +2967,7 @@ components:
         metadata:
           type: string
           title: metadata
-          description: Metadata from the acquire request.
+          description: Metadata from the acquire request, or from the latest renewal that replaced it.
         age:
           title: age
           description: Cluster time elapsed since the grant was made.
@@ -3912,6 +3955,13 @@ components:
           description: |-
             Treatment of a request that violates the lock order: `off`, `warn` or `enforce` (HF-29.2).
              Default: `warn`.
+        resize:
+          type: integer
+          title: resize
+          description: |-
+            Number of permits of the semaphore whose name is `prefix`, up to 1,000,000. It takes effect at once,
+             and overrides `permits` and the number in requests. It does not apply to descendants, and requires a
+             namespace other than `*` (HF-27.11).
       title: LockPolicy
       additionalProperties: false
       description: |-
@@ -5090,6 +5140,12 @@ components:
              it is set, and otherwise `stamp.index`. After any later renewal the call changes nothing, so a
              delayed copy cannot undo an extension. It excludes `lease` and `min_hold` (HF-28.3).
           pattern: ^[0-9]{1,20}$
+        metadata:
+          type:
+            - string
+            - "null"
+          title: metadata
+          description: 'New metadata of the grant, at most 4 KiB. It excludes `shorten_after` (HF-5.7). Default: unchanged.'
       title: RenewRequest
       additionalProperties: false
       description: RenewRequest identifies the grant whose lease is renewed.
@@ -5117,6 +5173,10 @@ components:
             Identity and epoch of the responding cluster. Unset within `Execute`; see
              `ExecuteResponse.cluster`.
           $ref: '#/components/schemas/holdfast.v1.ClusterRef'
+        metadataSet:
+          type: boolean
+          title: metadata_set
+          description: True if the request had `metadata`. A server that ignores that field leaves this one false (HF-5.7).
       title: RenewResponse
       additionalProperties: false
       description: RenewResponse reports the deadlines after a renewal.
@@ -5759,6 +5819,12 @@ components:
           type: integer
           title: take
           description: Number of permits of this name that stay taken until the tombstone expires (HF-27.3).
+        slots:
+          type: array
+          items:
+            type: integer
+          title: slots
+          description: Slots of a numbered claim that stay taken, in ascending order (HF-27.10).
         expiresIn:
           title: expires_in
           description: Time until the tombstone expires.
@@ -6069,6 +6135,10 @@ components:
             pattern: ^[0-9]{1,20}$
           title: parent_grant_ids
           description: For GRANTED, the IDs of the grants in which the grant is nested, in ascending order (HF-5.4).
+        metadataChanged:
+          type: boolean
+          title: metadata_changed
+          description: For CONVERTED, true if the grant's metadata has changed instead of a claim (HF-5.7).
       title: WatchLocksResponse
       additionalProperties: false
       description: WatchLocksResponse is one lock event.

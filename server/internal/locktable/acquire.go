@@ -99,13 +99,18 @@ func (t *Table) retrySessionless(n *state.Nonce, digest uint64) {
 // quota, and then grants or queues the request. If it returns a rejection, the caller must record it.
 func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint64) *admit.Rejection {
 	ns := s.NS
+	required, no := admit.RequiredParents(t.state, s, c.Parents, s.Implicit && c.Request == implicitRequest)
+	if no != nil {
+		return no
+	}
 	named := lockcmd.SortClaims(c.Claims)
+	var slotLimits []uint32
 	if lockcmd.HasPermits(named) {
 		resolved, no := admit.ResolvePermits(t.state, ns, named)
 		if no != nil {
 			return no
 		}
-		named = resolved
+		named, slotLimits = resolved, admit.SlotLimits(named)
 	}
 	claims := t.state.ExpandClaims(named)
 	locks := ns.FindAll(claims)
@@ -122,7 +127,7 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 	}
 	suspension := admit.SuspensionOf(t.state, &admit.RequestInfo{Owner: o, Named: named, Parents: spec.Parents, Declaration: spec.Declaration, Arrival: t.state.At})
 	if suspension == state.NotSuspended && !t.state.InGraceV0() && conflict.IsUncontended(o, claims, locks) {
-		t.grantImmediately(s, c, &spec, digest)
+		t.grantImmediately(s, c, &spec, slotLimits, digest)
 		t.grantWaitersOrDefer(ns)
 		return nil
 	}
@@ -131,6 +136,7 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 		OwnerKey: o.Key, Deadline: t.state.Globals.Time + c.WaitLimit, Priority: c.Priority,
 		GrantOptions: spec.GrantOptions, OnDeadlock: c.OnDeadlock, Groups: t.state.CloneGroups(c.Groups),
 		NoReentry: c.NoReentry, Nesting: spec.Nesting, NS: ns, Owner: o, Suspension: suspension,
+		Required: required, SlotLimits: slotLimits,
 	}
 	r.Inherited, r.Deadline = spec.Inherited, lockcmd.EarlierDeadline(r.Deadline, spec.Inherited.Due())
 	r.PureConversion = conflict.IsPureConversion(ns, o, named)
@@ -138,13 +144,16 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 	r.InitNamedClaims(named)
 	t.grantOrQueue(r, c.WaitLimit, func() {
 		spec.Locks = ns.FindAll(claims)
-		t.grantImmediately(s, c, &spec, digest)
+		t.grantImmediately(s, c, &spec, slotLimits, digest)
 	})
 	return nil
 }
 
 // grantImmediately creates the grant for an acquire that does not have to wait.
-func (t *Table) grantImmediately(s *state.Session, c *lockcmd.Acquire, spec *admit.GrantSpec, digest uint64) {
+func (t *Table) grantImmediately(s *state.Session, c *lockcmd.Acquire, spec *admit.GrantSpec, slotLimits []uint32, digest uint64) {
+	if slotLimits != nil {
+		spec.Named, _ = admit.AssignSlots(s.NS, spec.Named, slotLimits) // admit.ResolvePermits has ruled out a failure
+	}
 	g := t.newGrant(spec)
 	t.startImplicitTTL(s, c.Request)
 	t.setGranted(g)

@@ -97,7 +97,7 @@ func (t *Table) renewBeforeExpiry(c *lockcmd.Renew) {
 		}
 	}
 	g := t.state.LiveGrant(s, c.Grant)
-	if g == nil || (c.Lease != 0 || c.MinHold != 0) && !t.mayCheckRenewals() {
+	if g == nil || (c.Lease != 0 || c.MinHold != 0 || c.SetMetadata) && !t.mayCheckRenewals() {
 		return
 	}
 	denied := admit.FirstDenied(t.state.AccessOf(c.Sender()), policy.Lock, s.Namespace, admit.ClaimsToAuthorize(g, c))

@@ -124,6 +124,7 @@ func (t *Table) endGrantWithInfo(g *state.Grant, info lockcmd.GrantInfo, reason 
 		SessionMetadata: s.Metadata, Metadata: g.Metadata, Held: t.state.Globals.Time - g.GrantedAt, Blocking: blocking,
 	})
 	t.state.FreeIfUnreferenced(g)
+	t.failChildren(s.NS, info.ID)
 	t.endImplicit(s, reason, detail)
 }
 
@@ -207,6 +208,18 @@ func (t *Table) wakeForMinHolds(g *state.Grant) {
 	}
 	ns := g.Session().NS
 	ns.WokenRequests = slices.AppendSeq(ns.WokenRequests, ns.ChildrenOf(g.ID))
+}
+
+// changeMetadata replaces the metadata of a grant, and reports a difference to watchers (HF-5.7).
+func (t *Table) changeMetadata(g *state.Grant, c *lockcmd.Renew) {
+	if !c.SetMetadata || c.Metadata == g.Metadata {
+		return
+	}
+	t.converted = new(g.HoldRecord())
+	t.state.Store.Touch(g.Header())
+	g.SetMetadata(c.Metadata)
+	info := t.grantInfo(g)
+	t.emitImmediate(lockcmd.EventMetadataChanged, g, c.Request, info.Claims, info)
 }
 
 // changeDurations applies the options of a renewal (HF-28.3).

@@ -14,9 +14,24 @@ import (
 // Export and import of the policy entries and freezes of a namespace (HF-30.7). Clusters do not share cluster
 // time, so an export has only durations. Tombstones are in placement_tombstones.go.
 
-// exportFormat starts each page of an export. Exports are stored in the log, so a new format needs a new
-// semantics version.
-const exportFormat = 1
+// A format starts each page of an export. Exports are stored in the log, so a new format needs a new semantics
+// version. A page has the lowest format that can represent it, so that a target need not have been upgraded.
+const (
+	exportFormat1 = 1
+	exportFormat2 = 2 // has a resized semaphore or a numbered claim; needs lockcmd.Version4
+)
+
+func exportFormat(needsVersion4 bool) uint64 {
+	if needsVersion4 {
+		return exportFormat2
+	}
+	return exportFormat1
+}
+
+// isImportable reports whether a page has the right format for its contents, and a semantics version accepts it.
+func isImportable(format uint64, needsVersion4 bool, version uint32) bool {
+	return format == exportFormat(needsVersion4) && (!needsVersion4 || version >= lockcmd.Version4)
+}
 
 var errMalformedExport = errors.New("the export is malformed, or comes from a newer version")
 
@@ -28,8 +43,8 @@ type importPlan struct {
 
 // ExportSettings encodes the policy entries and freezes of a namespace. The result is never empty.
 func (t *Table) ExportSettings(namespace string) []byte {
-	e := &encoding.Encoder{}
-	e.Uint(exportFormat)
+	e, entries := &encoding.Encoder{}, t.state.Admission.Policy.Extract(namespace)
+	e.Uint(exportFormat(entries.Resizes()))
 	e.Text(namespace)
 	encoding.EncodeList(e, t.state.Freezes[namespace], func(e *encoding.Encoder, f *state.FrozenPrefix) {
 		e.Text(f.Prefix)
@@ -37,17 +52,15 @@ func (t *Table) ExportSettings(namespace string) []byte {
 		e.Text(f.Principal)
 		e.Int(t.state.Globals.Time - f.Since)
 	})
-	e.Document(t.state.Admission.Policy.Extract(namespace))
+	e.Document(entries)
 	return e.Encoder
 }
 
 // ReplaceExportedPolicy returns a result of ExportSettings with other policy entries, and the same freezes.
 func ReplaceExportedPolicy(settings []byte, entries policy.Document) ([]byte, error) {
 	d, e := encoding.NewDecoder(string(settings)), &encoding.Encoder{}
-	if d.Uint() != exportFormat {
-		return nil, errMalformedExport
-	}
-	e.Uint(exportFormat)
+	format := d.Uint()
+	e.Uint(exportFormat(entries.Resizes()))
 	e.Text(d.Text())
 	freezes := encoding.DecodeList(d, func(d *encoding.Decoder) lockcmd.FreezeView {
 		return lockcmd.FreezeView{Prefix: d.Text(), Reason: d.Text(), Principal: d.Text(), Since: d.Int()}
@@ -58,8 +71,7 @@ func ReplaceExportedPolicy(settings []byte, entries policy.Document) ([]byte, er
 		e.Text(f.Principal)
 		e.Int(f.Since)
 	})
-	d.Document()
-	if !d.Done() {
+	if replaced := d.Document(); !d.Done() || format != exportFormat(replaced.Resizes()) {
 		return nil, errMalformedExport
 	}
 	e.Document(entries)
@@ -74,7 +86,8 @@ func (t *Table) CheckImport(namespace string, settings []byte) error {
 
 func (t *Table) planImport(version uint32, namespace string, settings []byte) (*importPlan, error) {
 	d, now := encoding.NewDecoder(string(settings)), t.state.Globals.Time
-	if d.Uint() != exportFormat {
+	format := d.Uint()
+	if !isImportable(format, format == exportFormat2, version) {
 		return nil, errMalformedExport
 	}
 	if of := d.Text(); of != namespace {
@@ -85,7 +98,7 @@ func (t *Table) planImport(version uint32, namespace string, settings []byte) (*
 		return &state.FrozenPrefix{Namespace: namespace, FreezeView: lockcmd.FreezeView{Prefix: d.Text(), Reason: d.Text(), Principal: d.Text(), Since: now - d.Int()}}
 	})
 	entries := d.Document()
-	if !d.Done() || !plan.isWellFormed() || len(plan.freezes) > admit.FreezeCeiling(version, lockcmd.MaxFreezesPerNamespace) {
+	if !d.Done() || !isImportable(format, entries.Resizes(), version) || !plan.isWellFormed() || len(plan.freezes) > admit.FreezeCeiling(version, lockcmd.MaxFreezesPerNamespace) {
 		return nil, errMalformedExport
 	}
 	if n, limit := t.state.FreezeCount-len(t.state.Freezes[namespace])+len(plan.freezes), admit.FreezeCeiling(version, lockcmd.MaxFreezes); n > limit {
@@ -137,5 +150,6 @@ func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*s
 		t.installMovedPolicy(p, namespace)
 		t.result.Policy, t.result.Revision = p, t.state.Admission.Revision
 		t.abortDeniedWaits()
+		t.resizeSemaphores()
 	}
 }

@@ -239,7 +239,7 @@ func TestRevocationIsRefusedIfTombstonesWouldNotFit(t *testing.T) {
 	east.MustApply(t, &lockcmd.ClearTombstone{Namespace: lockcmd.DefaultNamespace, Grant: last.Grant.ID, Name: largestClaims(fitting)[0].Name}, lockcmd.Done)
 	east.MustApply(t, tabletest.PlaceAt(0, lockcmd.Sealed), lockcmd.Done)
 	page := east.ExportTombstones(lockcmd.DefaultNamespace, 0, locktable.ExportPageBytes).Data
-	if got, err := locktable.DecodeTombstones(lockcmd.DefaultNamespace, page); len(page) > 64<<10 || len(got) != 1 || err != nil {
+	if got, err := locktable.DecodeTombstones(lockcmd.InitialVersion, lockcmd.DefaultNamespace, page); len(page) > 64<<10 || len(got) != 1 || err != nil {
 		t.Errorf("got a page of %d bytes with %d tombstones (%v), want one below 64 KiB", len(page), len(got), err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
@@ -38,7 +39,7 @@ const (
 func exportSize(ts *state.Tombstone) int {
 	size := exportOverhead + len(ts.Principal)
 	for _, c := range ts.Claims {
-		size += exportOverhead + len(c.Name)
+		size += exportOverhead + len(c.Name) + len(c.Slots)
 	}
 	return size
 }
@@ -127,7 +128,7 @@ func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBy
 		return page
 	}
 	e := &encoding.Encoder{}
-	e.Uint(exportFormat)
+	e.Uint(exportFormat(slices.ContainsFunc(tombstones, needsVersion4)))
 	e.Text(namespace)
 	encoding.EncodeList(e, tombstones, func(e *encoding.Encoder, ts *state.Tombstone) {
 		e.Text(ts.Principal)
@@ -150,11 +151,28 @@ func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBy
 	return page
 }
 
+// needsVersion4 reports whether a tombstone has a numbered claim, or more permits than its semaphore has kept.
+func needsVersion4(ts *state.Tombstone) bool {
+	return slices.ContainsFunc(ts.Claims, func(c lockcmd.Claim) bool { return c.Numbered || c.Take > c.Permits })
+}
+
+// hasValidPermits checks the counts of an imported claim.
+func hasValidPermits(c lockcmd.Claim) bool {
+	switch slots := c.Slots.List(); {
+	case c.HasUnknownSlots():
+		return c.Take == c.Permits && c.Take > 0
+	case c.Numbered:
+		return len(slots) == int(c.Take) && len(slots) <= lockcmd.MaxSlots && c.Permits > 0 && lockcmd.NewSlots(slots...) == c.Slots
+	}
+	return c.Take == 0 || c.Permits > 0
+}
+
 // decodeTombstones returns tombstones without IDs, whose deadlines are relative to now. It checks what the
 // table's data structures rely on, because an export comes from another cluster.
-func decodeTombstones(namespace string, page []byte) ([]*state.Tombstone, error) {
+func decodeTombstones(version uint32, namespace string, page []byte) ([]*state.Tombstone, error) {
 	d, size := encoding.NewDecoder(string(page)), 0
-	d.FailIf(d.Uint() != exportFormat || d.BorrowText() != namespace)
+	format := d.Uint()
+	d.FailIf(d.BorrowText() != namespace)
 	tombstones := encoding.DecodeList(d, func(d *encoding.Decoder) *state.Tombstone {
 		ts, previous := &state.Tombstone{Namespace: namespace, Principal: d.Text(), Deadline: d.Int(), MinHold: d.Bool(), Imposed: d.Bool()}, ""
 		// The claims need not include their ancestors: the tombstone of a waiting conversion has only the
@@ -166,14 +184,14 @@ func decodeTombstones(namespace string, page []byte) ([]*state.Tombstone, error)
 				return lockcmd.Claim{}
 			}
 			c := d.Claim(previous[:shared] + d.Text())
-			d.FailIf(c.Mode == lockcmd.None || c.Take > c.Permits || c.Name <= previous || lockname.Validate(c.Name) != nil)
-			previous, size = c.Name, size+exportOverhead+len(c.Name)
+			d.FailIf(c.Mode == lockcmd.None || !hasValidPermits(c) || c.Name <= previous || lockname.Validate(c.Name) != nil)
+			previous, size = c.Name, size+exportOverhead+len(c.Name)+len(c.Slots)
 			return c
 		})
 		d.FailIf(len(ts.Claims) == 0 || ts.Deadline <= 0 || ts.Deadline > maxExportedDuration)
 		return ts
 	})
-	if !d.Done() {
+	if !d.Done() || !isImportable(format, slices.ContainsFunc(tombstones, needsVersion4), version) {
 		return nil, errMalformedExport
 	}
 	return tombstones, nil
@@ -207,7 +225,7 @@ func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
 		t.succeed()
 		return
 	}
-	tombstones, err := decodeTombstones(namespace, c.Page)
+	tombstones, err := decodeTombstones(t.state.BatchVersion, namespace, c.Page)
 	switch {
 	case err != nil:
 	case c.Age < 0 || lockname.ValidateNamespace(namespace) != nil:
@@ -236,6 +254,10 @@ func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
 func (t *Table) addImportedTombstone(ts *state.Tombstone) {
 	ns := t.state.EnsureNamespace(ts.Namespace)
 	for i, c := range ts.Claims {
+		if size := t.state.Admission.Policy.Resize(ts.Namespace, c.Name); size != 0 && c.TakesPermits() {
+			c = state.ResizedTombstoneClaim(c, size)
+			ts.Claims[i] = c
+		}
 		// A semaphore has one size. If a local tombstone has fixed another, block the whole name.
 		if l := ns.Find(c.Name); c.TakesPermits() && l != nil && l.Semaphore != nil && l.Semaphore.Permits != c.Permits {
 			ts.Claims[i] = lockcmd.Claim{Name: c.Name, Mode: lockcmd.X}

@@ -78,6 +78,11 @@ func (t *Table) blockAwaitedNames(r *state.Request, ttl lockcmd.Millis) {
 		Grant: lockcmd.GrantID(t.state.NextToken()), Namespace: r.Session.Namespace, Principal: r.Session.Principal,
 		Claims: slices.Clone(claims), Deadline: t.state.Globals.Time + delay, Imposed: true,
 	}
+	for _, c := range r.Named {
+		if at, _ := lockcmd.FindClaim(ts.Claims, c.Name); c.Numbered { // it may have received any slots
+			ts.Claims[at].Numbered, ts.Claims[at].Take = true, c.Permits
+		}
+	}
 	t.state.AttachTombstone(ts)
 	t.state.Store.Add(ts)
 }

@@ -89,6 +89,7 @@ func (t *Table) renew(c *lockcmd.Renew) {
 			t.renewLease(g, c.Lease)
 			t.changeDurations(g, c)
 			t.noteRenewal(g)
+			t.changeMetadata(g, c)
 		}
 		t.succeed()
 		t.result.Grant = t.grantInfo(g)

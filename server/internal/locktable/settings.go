@@ -75,6 +75,9 @@ func (t *Table) setPolicy(c *lockcmd.SetPolicy) {
 	t.succeed()
 	t.result.Revision = t.state.Admission.Revision
 	t.abortDeniedWaits()
+	for _, ns := range t.resizeSemaphores() {
+		t.grantWaitersOrDefer(ns)
+	}
 }
 
 // PreviousPolicy returns the policy that the last lockcmd.SetPolicy replaced, and whether that command was a

@@ -20,7 +20,7 @@ var goldenLogs = []struct {
 }{
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
 	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
-	{"terms", replayGoldenTermsLog}, {"renewal", replayGoldenRenewalLog},
+	{"terms", replayGoldenTermsLog}, {"renewal", replayGoldenRenewalLog}, {"slots", replayGoldenSlotsLog},
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
@@ -302,5 +302,26 @@ func replayGoldenRenewalLog(t *testing.T) *locktable.Table {
 	held := apply(&lockcmd.Acquire{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day, Claims: []lockcmd.Claim{exclusive("a")}, GrantOptions: lockcmd.GrantOptions{Lease: 9000}})
 	apply(&lockcmd.Renew{Caller: lockcmd.Caller{Session: held.Session}, Grant: held.Grant.ID, Lease: 1000})
 	apply(&lockcmd.Renew{Caller: lockcmd.Caller{Session: held.Session, Request: 2}, Grant: held.Grant.ID, ShortenAfter: table.Index()})
+	return table
+}
+
+// replayGoldenSlotsLog leaves a resized semaphore with a numbered holder, tombstone and waiter, a waiter that has
+// failed, and a grant whose metadata has changed.
+func replayGoldenSlotsLog(t *testing.T) *locktable.Table {
+	t.Helper()
+	table := locktable.NewWithTuning(goldenTuning)
+	apply := func(commands ...lockcmd.Command) lockcmd.Result {
+		return table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: lockcmd.Version4, Commands: commands}).Results[0]
+	}
+	apply(&lockcmd.Bootstrap{ClusterID: "golden", SessionKey: 42}, &lockcmd.BeginTerm{TokenFloor: 1000})
+	ended, nested, tooLarge := numbered(2, 3, 2), numbered(1, 3, 2, 1), numbered(3, 3)
+	ended.MinHold, nested.WaitLimit, tooLarge.WaitLimit = 60_000, tabletest.Day, tabletest.Day
+	held := apply(ended)
+	apply(&lockcmd.Release{Caller: lockcmd.Caller{Session: held.Session}, Grant: held.Grant.ID})
+	held = apply(numbered(1, 3))
+	apply(&lockcmd.Renew{Caller: lockcmd.Caller{Session: held.Session, Request: 2}, Grant: held.Grant.ID, SetMetadata: true, Metadata: "new"})
+	nested.Parents = []lockcmd.GrantRef{{Grant: held.Grant.ID, Session: held.Session}}
+	apply(nested, tooLarge, tooLarge)
+	apply(resizePool(2))
 	return table
 }

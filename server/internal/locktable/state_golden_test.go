@@ -88,7 +88,8 @@ func compareGolden(t *testing.T, path, text string) {
 // goldenSnapshots returns the text of each table in the golden file, without its heading.
 func goldenSnapshots(t *testing.T) (snapshots []string) {
 	t.Helper()
-	for _, section := range strings.Split(readGolden(t, snapshotsPath)+readGolden(t, snapshotsPathV2)+readGolden(t, snapshotsPathV3), "# ")[1:] {
+	for _, section := range strings.Split(readGolden(t, snapshotsPath)+readGolden(t, snapshotsPathV2)+
+		readGolden(t, snapshotsPathV3)+readGolden(t, snapshotsPathV4), "# ")[1:] {
 		_, text, _ := strings.Cut(section, "\n")
 		snapshots = append(snapshots, text)
 	}
@@ -112,6 +113,7 @@ const (
 	snapshotsPath   = "testdata/snapshots.golden"
 	snapshotsPathV2 = "testdata/snapshots_v2.golden"
 	snapshotsPathV3 = "testdata/snapshots_v3.golden"
+	snapshotsPathV4 = "testdata/snapshots_v4.golden"
 )
 
 // HF-10.5, HF-10.7: every build must reproduce these snapshots from their logs, and restore them. A failure
@@ -125,6 +127,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	compareGolden(t, snapshotsPath, replayed[lockcmd.InitialVersion])
 	compareGolden(t, snapshotsPathV2, replayed[lockcmd.Version2])
 	compareGolden(t, snapshotsPathV3, replayed[lockcmd.Version3])
+	compareGolden(t, snapshotsPathV4, replayed[lockcmd.Version4])
 	for _, want := range goldenSnapshots(t) {
 		restored, err := restoreRecords(parseGolden(t, want))
 		if err != nil {

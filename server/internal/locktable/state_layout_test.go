@@ -1,6 +1,7 @@
 package locktable_test
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -29,16 +30,15 @@ func layoutSubjects() []any {
 // test sets the fields of each record and digest one after another, in the order of the golden file, and
 // compares the encoding after each. A new extension only appends a line.
 func TestGoldenLayout(t *testing.T) {
-	const pathV1, pathV2, pathV3 = "testdata/layout.golden", "testdata/layout_v2.golden", "testdata/layout_v3.golden"
-	fieldsIn := func(path string) (fields []string) {
+	paths := []string{"testdata/layout.golden", "testdata/layout_v2.golden", "testdata/layout_v3.golden", "testdata/layout_v4.golden"}
+	var listed []string
+	fileOf, got := map[string]string{}, map[string]string{}
+	for _, path := range paths {
 		for line := range strings.Lines(readGolden(t, path)) {
-			fields = append(fields, strings.Fields(line)[0])
+			field := strings.Fields(line)[0]
+			listed, fileOf[field] = append(listed, field), path
 		}
-		return fields
 	}
-	listedV1, listedV2 := fieldsIn(pathV1), fieldsIn(pathV2)
-	listed := slices.Concat(listedV1, listedV2, fieldsIn(pathV3))
-	var gotV1, gotV2, gotV3 strings.Builder
 	kinds := map[encoding.RecordKind]bool{}
 	for _, subject := range layoutSubjects() {
 		v := reflect.ValueOf(subject).Elem()
@@ -60,13 +60,7 @@ func TestGoldenLayout(t *testing.T) {
 			} else {
 				e.DigestInput(subject.(lockcmd.Command))
 			}
-			got := &gotV3
-			if slices.Contains(listedV1, field) {
-				got = &gotV1
-			} else if slices.Contains(listedV2, field) {
-				got = &gotV2
-			}
-			fmt.Fprintf(got, "%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
+			got[cmp.Or(fileOf[field], paths[len(paths)-1])] += fmt.Sprintf("%s %08x\n", field, uint32(xxhash.Sum64(e.Encoder)))
 		}
 	}
 	for kind := encoding.RecordGlobals; kind < encoding.FirstUnknownRecord; kind++ {
@@ -74,9 +68,9 @@ func TestGoldenLayout(t *testing.T) {
 			t.Errorf("layoutSubjects has no record of kind %d", kind)
 		}
 	}
-	compareGolden(t, pathV1, gotV1.String())
-	compareGolden(t, pathV2, gotV2.String())
-	compareGolden(t, pathV3, gotV3.String())
+	for _, path := range paths {
+		compareGolden(t, path, got[path])
+	}
 }
 
 // referenceFields are the fields by which a record refers to another entity.

@@ -32,7 +32,7 @@ type Table struct {
 	orders         []lockcmd.LockOrder
 	result         *lockcmd.Result     // result of the current command
 	currentRequest *state.Request      // if this request finishes, its outcome becomes the result
-	converted      *lockcmd.HoldRecord // Event.Before of the next event; set by setClaim
+	converted      *lockcmd.HoldRecord // Event.Before of the next event; set by setClaim and changeMetadata
 
 	digestBuf  encoding.Encoder
 	claimArena []lockcmd.Claim // see allocClaims

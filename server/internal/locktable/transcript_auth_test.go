@@ -83,6 +83,10 @@ func (s *script) authDirective(in *inputLine) (out []string) {
 			MinTTL: in.millis("min-ttl"), MaxTTL: in.millis("max-ttl"), MinHold: in.millis("min-hold"), MaxHold: in.millis("max-hold"),
 			LockDelay: in.millis("delay"), MaxWaiters: uint32(in.number("waiters", 0)),
 		}})
+	case "resize":
+		s.draft.Locks = append(s.draft.Locks, policy.LockPolicy{
+			Namespace: lockcmd.DefaultNamespace, Prefix: in.next(), LockSettings: policy.LockSettings{Resize: uint32(in.parseInt(in.next()))},
+		})
 	case "usage":
 		return []string{fmt.Sprintf("%+v", s.ensureTable().Usage(lockcmd.NamespaceScope, in.text("ns", lockcmd.DefaultNamespace)))}
 	case "tokens":

@@ -30,8 +30,8 @@ var rejections = map[lockcmd.Rejection]string{
 	lockcmd.TooManyTokens: "too many tokens",
 	lockcmd.Throttled:     "throttled", lockcmd.QueueTooLarge: "queue too large",
 	lockcmd.PolicyViolated: "policy violated", lockcmd.NotFrozen: "not frozen", lockcmd.NoSuchTombstone: "no such tombstone",
-	lockcmd.SelfDeadlock: "self-deadlock",
-	lockcmd.NotServed:    "not served", lockcmd.WrongIncarnation: "wrong incarnation", lockcmd.PlacementRefused: "refused",
+	lockcmd.SelfDeadlock: "self-deadlock", lockcmd.ParentLost: "parent lost",
+	lockcmd.NotServed: "not served", lockcmd.WrongIncarnation: "wrong incarnation", lockcmd.PlacementRefused: "refused",
 }
 
 var reasons = map[lockcmd.EndReason]string{
@@ -96,7 +96,7 @@ func formatGrant(c lockcmd.Command, r lockcmd.Result) string {
 		return s // a replay of a grant that has ended
 	}
 	acquire, isAcquire := c.(*lockcmd.Acquire)
-	if !isAcquire || !sameClaims(acquire.Claims, g.Claims) {
+	if !isAcquire || lockcmd.HasNumbered(g.Claims) || !sameClaims(acquire.Claims, g.Claims) {
 		s += " of " + formatClaims(g.Claims)
 	}
 	if isAcquire && acquire.Session == 0 {
@@ -123,7 +123,7 @@ func formatLimit(r lockcmd.Result) string {
 	if q := r.Quota; q.Resource != lockcmd.NoResource {
 		return fmt.Sprintf(" (%d %s per %s)", q.Max, q.Resource, q.Scope)
 	}
-	if r.First != 0 {
+	if r.First != 0 || r.Cause != nil {
 		return "" // replays omit these fields (HF-7.2)
 	}
 	switch r.Rejection {
@@ -153,6 +153,10 @@ var suspensionCauses = map[lockcmd.CauseCode]string{
 	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone",
 }
 
+var failures = map[lockcmd.CauseCode]string{
+	lockcmd.ParentEnded: " (#%d has ended)", lockcmd.TakeExceedsSize: " (takes more than %d)", lockcmd.SlotsOutOfRange: " (cannot use all %d slots)",
+}
+
 func formatCause(r lockcmd.Result) string {
 	switch c := r.Cause; {
 	case r.Err != nil:
@@ -165,6 +169,8 @@ func formatCause(r lockcmd.Result) string {
 		return fmt.Sprintf(", cause: %s until %s", nameOf(suspensionCauses, c.Code), time.Duration(c.Numbers[0])*time.Millisecond)
 	case r.Outcome == lockcmd.Suspended:
 		return ", cause: " + nameOf(suspensionCauses, c.Code)
+	case c != nil && failures[c.Code] != "":
+		return fmt.Sprintf(failures[c.Code], c.Numbers[0])
 	case c != nil:
 		return fmt.Sprintf(" %v", *c)
 	}
@@ -253,6 +259,8 @@ func formatEvent(e lockcmd.Event) string {
 	case lockcmd.EventReleaseRequested:
 		notice := strings.Replace(fmt.Sprintf("%+v", *e.Grant.Notice), " Principal:}", "}", 1)
 		return fmt.Sprintf("%s of %s is asked to release %s", g, owner(e.Session, e.Owner), notice)
+	case lockcmd.EventMetadataChanged:
+		return fmt.Sprintf("%s of %s has the metadata %q instead of %q", g, owner(e.Session, e.Owner), e.Metadata, e.Before.Metadata)
 	case lockcmd.EventSessionEnded:
 		return owner(e.Session, "") + " ended" + formatEnd(e.Ended, e.Detail)
 	case lockcmd.EventDeadlock:
@@ -275,7 +283,7 @@ func formatEventGrant(e lockcmd.Event) string {
 	if int64(e.Grant.Token) != int64(e.Grant.ID) {
 		s += " token=#" + formatToken(int64(e.Grant.Token))
 	}
-	if e.Converts != 0 {
+	if e.Converts != 0 || lockcmd.HasNumbered(e.Claims) {
 		s += " of " + formatClaims(e.Grant.Claims)
 	}
 	if e.Grant.Depth != 1 {
@@ -302,7 +310,7 @@ func formatClaims(claims []lockcmd.Claim) string {
 	var all []string
 	for _, c := range claims {
 		if c.Take > 0 {
-			all = append(all, fmt.Sprintf("%s %d/%d", c.Name, c.Take, c.Permits))
+			all = append(all, strings.Replace(c.String(), ":", " ", 1))
 			continue
 		}
 		all = append(all, c.Name+" "+c.Mode.String())

@@ -105,7 +105,7 @@ func (r *effectChecker) checkEvent(e lockcmd.Event) error {
 		}
 		delete(r.waiting, e.Arrival)
 		if queued.Session != e.Session || queued.Owner != e.Owner || queued.Request != e.Request ||
-			queued.Converts != e.Converts || !slices.Equal(queued.Claims, e.Claims) {
+			queued.Converts != e.Converts || !slices.EqualFunc(queued.Claims, e.Claims, isSameRequest) {
 			return fmt.Errorf("outcome does not match the queued request %+v", queued)
 		}
 		if e.Outcome == lockcmd.Granted {
@@ -166,4 +166,10 @@ func impliedByResult(results []lockcmd.Result, commands []lockcmd.Command, e loc
 		return ok && end.Session == e.Session && r.Outcome == lockcmd.Done
 	}
 	return false
+}
+
+// isSameRequest ignores what can change during a wait: the size of a semaphore, and the slots.
+func isSameRequest(a, b lockcmd.Claim) bool {
+	a.Permits, a.Slots = b.Permits, b.Slots
+	return a == b
 }

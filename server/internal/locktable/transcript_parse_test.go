@@ -138,9 +138,10 @@ func (s *script) read(in *inputLine) lockcmd.Command {
 		return &lockcmd.Release{Caller: caller, Grant: grant(in), Namespace: in.text("ns", ""), WaiveMinHold: in.flag("no-min-hold")}
 	case "renew-lease":
 		caller, _ := s.caller(in)
+		setMetadata := in.has("meta")
 		return &lockcmd.Renew{
 			Caller: caller, Grant: grant(in), Namespace: in.text("ns", ""), Lease: in.millis("lease"), MinHold: in.millis("min-hold"),
-			ShortenAfter: uint64(in.number("shorten-after", 0)),
+			ShortenAfter: uint64(in.number("shorten-after", 0)), SetMetadata: setMetadata, Metadata: in.text("meta", ""),
 		}
 	case "convert":
 		return s.convert(in)
@@ -294,12 +295,22 @@ func claims(in *inputLine) []lockcmd.Claim {
 			var take, permits uint32
 			if _, err := fmt.Sscanf(in.args[0], "%d/%d", &take, &permits); err == nil {
 				claim.Mode, claim.Take, claim.Permits = lockcmd.IX, take, permits
-				in.next()
+				claim.Slots, claim.Numbered = preferredSlots(in, in.next())
 			}
 		}
 		all = append(all, claim)
 	}
 	return all
+}
+
+// preferredSlots reads the end of a word such as "2/5#0+3".
+func preferredSlots(in *inputLine, word string) (_ lockcmd.Slots, numbered bool) {
+	_, list, numbered := strings.Cut(word, "#")
+	var slots []uint32
+	for _, slot := range strings.FieldsFunc(list, func(r rune) bool { return r == '+' }) {
+		slots = append(slots, uint32(in.parseInt(slot)))
+	}
+	return lockcmd.NewSlots(slots...), numbered
 }
 
 func onDeadlock(in *inputLine) lockcmd.DeadlockAction {

@@ -173,7 +173,7 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 		s.tuning.Tokens = int(in.number("tokens", int64(s.tuning.Tokens)))
 		s.tuning.ReservedResults = int(in.number("reserved-results", int64(s.tuning.ReservedResults)))
 		s.tuning.MaxResults = int(in.number("max-results", int64(s.tuning.MaxResults)))
-	case "allow", "quota", "lock-policy", "usage", "tokens":
+	case "allow", "quota", "lock-policy", "resize", "usage", "tokens":
 		out = s.authDirective(in)
 	case "show":
 		s.deadlines = in.next() == "deadlines"

@@ -2,6 +2,7 @@ package locktable
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/admit"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/conflict"
@@ -18,6 +19,30 @@ func (t *Table) abortWait(r *state.Request, outcome lockcmd.Outcome, ended lockc
 	r.AbortOutcome, r.Ended, r.Detail = outcome, ended, detail
 	t.state.CompactLocks(r)
 	r.Owner.RemoveIfIdle()
+}
+
+// failWait aborts a waiter with the error that the cause describes (HF-4.15). The backlog delivers the outcome,
+// unless the current command needs it as its result.
+func (t *Table) failWait(r *state.Request, cause *lockcmd.Cause) {
+	t.abortWait(r, lockcmd.Revoked, lockcmd.NotEnded, "")
+	r.Cause = cause
+	if r == t.currentRequest {
+		t.finishAborted(r)
+		return
+	}
+	t.state.EnqueueBacklog(r.NS, &state.BacklogItem{Kind: state.ItemEndWait, Arrival: r.Arrival, Request: r})
+}
+
+// failChildren fails the waiters that require a grant which has ended, in order of arrival (HF-5.6).
+func (t *Table) failChildren(ns *state.Namespace, parent lockcmd.GrantID) {
+	if len(ns.Children) == 0 || t.state.BatchVersion < lockcmd.Version4 {
+		return
+	}
+	for _, r := range slices.Collect(ns.ChildrenOf(parent)) {
+		if _, required := slices.BinarySearch(r.Required, parent); required {
+			t.failWait(r, admit.ParentEnded(parent))
+		}
+	}
 }
 
 // finishAborted delivers the outcome that abortWait recorded.
@@ -49,9 +74,13 @@ func (t *Table) finishWait(r *state.Request, final lockcmd.Result) {
 	if r.ID != 0 && (s.Alive() || s.Implicit) {
 		t.addDedupEntry(s, r.ID, r.Digest, state.DedupWaitable, &final)
 	}
+	claims := r.Named
+	if r.SlotLimits != nil && final.Outcome == lockcmd.Granted {
+		claims = final.Grant.Claims // with its slots instead of its preferences
+	}
 	t.emit(lockcmd.Event{
 		Kind: lockcmd.EventOutcome, Namespace: s.Namespace, Principal: s.Principal, Session: s.ID, Owner: r.OwnerKey,
-		Request: r.ID, Arrival: r.Arrival, Outcome: final.Outcome, Converts: r.Converts, Claims: r.Named,
+		Request: r.ID, Arrival: r.Arrival, Outcome: final.Outcome, Converts: r.Converts, Claims: claims,
 		Grant: final.Grant, Ended: final.Ended, Detail: final.Detail, Cause: final.Cause, Cycle: final.Cycle,
 		SessionMetadata: s.Metadata, Metadata: r.Metadata, Waited: t.state.Globals.Time - r.ArrivedAt,
 		Blocking: t.blockingOfFinished(r, final.Outcome),
@@ -90,6 +119,15 @@ func (t *Table) grantWaiter(r *state.Request) {
 }
 
 func (t *Table) grantQueuedAcquire(r *state.Request) lockcmd.Result {
+	named, cause := r.Named, admit.LostParent(t.state, r) // the backlog may not have removed it yet
+	if cause == nil && r.SlotLimits != nil {
+		named, cause = admit.AssignSlots(r.NS, r.Named, r.SlotLimits)
+	}
+	if cause != nil {
+		t.state.WakeBehind(r)
+		t.state.DetachWait(r)
+		return lockcmd.Result{Outcome: lockcmd.Revoked, Cause: cause}
+	}
 	claims, locks := t.state.ClaimsAndLocks(r)
 	g := conflict.CoveringGrant(r.Owner, claims, locks)
 	if g != nil {
@@ -105,7 +143,7 @@ func (t *Table) grantQueuedAcquire(r *state.Request) lockcmd.Result {
 	}
 	s := r.Session
 	spec := admit.GrantSpec{
-		GrantOptions: r.GrantOptions, Owner: r.Owner, Named: r.Named, Expanded: claims, Locks: locks,
+		GrantOptions: r.GrantOptions, Owner: r.Owner, Named: named, Expanded: claims, Locks: locks,
 		Nesting: r.Nesting, Arrival: r.Arrival,
 	}
 	spec.Inherited = r.Inherited.OrEarlier(admit.InheritedDeadline(t.state, &spec))

@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -36,6 +37,7 @@ type LockSettings struct {
 	Permits    uint32 `json:"permits,omitempty"`
 	Rank       uint32 `json:"rank,omitempty"`
 	Ordering   string `json:"ordering,omitempty"`
+	Resize     uint32 `json:"resize,omitempty"` // not inherited; see Policy.Resize
 }
 
 // HasLockPolicies reports whether Lock can return anything but the zero value.
@@ -58,6 +60,19 @@ func (p *Policy) Lock(namespace, name string) (s LockSettings) {
 	}
 }
 
+// Resize returns the size that an operator has imposed on the semaphore with exactly this name, or 0 (HF-27.11).
+func (p *Policy) Resize(namespace, name string) uint32 {
+	if s := p.locks[namespace][name]; s != nil {
+		return s.Resize
+	}
+	return 0
+}
+
+// Resizes reports whether an entry sets Resize.
+func (d Document) Resizes() bool {
+	return slices.ContainsFunc(d.Locks, func(l LockPolicy) bool { return l.Resize != 0 })
+}
+
 // MaxHoldBelow returns the smallest max_hold of the entries whose prefix is below a lock name, or 0.
 func (p *Policy) MaxHoldBelow(namespace, name string) int64 {
 	own, shared := p.maxHoldBelow[[2]string{namespace, name}], p.maxHoldBelow[[2]string{Wildcard, name}]
@@ -74,6 +89,7 @@ func (s *LockSettings) inherit(from *LockSettings) {
 		cmp.Or(s.MinHold, from.MinHold), cmp.Or(s.MaxHold, from.MaxHold),
 		cmp.Or(s.LockDelay, from.LockDelay), cmp.Or(s.MaxWaiters, from.MaxWaiters),
 		cmp.Or(s.Permits, from.Permits), cmp.Or(s.Rank, from.Rank), cmp.Or(s.Ordering, from.Ordering),
+		s.Resize,
 	}
 }
 
@@ -114,6 +130,10 @@ func (l LockPolicy) validate() *Error {
 		return &Error{Problem: "sets no limit or default"}
 	case l.Permits > MaxPermits:
 		return &Error{"permits", fmt.Sprintf("%d permits", l.Permits), fmt.Sprintf("at most %d", MaxPermits)}
+	case l.Resize > MaxPermits:
+		return &Error{"resize", fmt.Sprintf("%d permits", l.Resize), fmt.Sprintf("at most %d", MaxPermits)}
+	case l.Resize != 0 && (l.Namespace == Wildcard || l.Prefix == ""):
+		return &Error{"resize", "applies to one semaphore", "a namespace other than *, and the semaphore's name as the prefix"}
 	case l.Ordering != "" && l.Ordering != OrderingOff && l.Ordering != OrderingWarn && l.Ordering != OrderingEnforce:
 		return &Error{"ordering", fmt.Sprintf("unknown mode %.40q", l.Ordering), "off, warn or enforce"}
 	}

@@ -42,11 +42,30 @@ func TestCompileNamesInvalidLockField(t *testing.T) {
 		".max_hold":   {"prod", "b", LockSettings{MaxHold: -1}},
 		".lock_delay": {"prod", "b", LockSettings{LockDelay: 60_001}},
 		".permits":    {"prod", "b", LockSettings{Permits: MaxPermits + 1}},
+		".resize":     {"prod", "b", LockSettings{Resize: MaxPermits + 1}},
 		".ordering":   {"prod", "b", LockSettings{Ordering: "strict"}},
 	} {
 		_, err := Compile(Document{Locks: []LockPolicy{parent, l}})
 		if invalid, ok := errors.AsType[*Error](err); !ok || invalid.Field != "locks[1]"+field {
 			t.Errorf("got %v, want an error for locks[1]%s", err, field)
 		}
+	}
+}
+
+// HF-27.11
+func TestResizeAppliesToOneName(t *testing.T) {
+	for _, l := range []LockPolicy{{"*", "pool", LockSettings{Resize: 2}}, {"prod", "", LockSettings{Resize: 2}}} {
+		_, err := Compile(Document{Locks: []LockPolicy{l}})
+		if invalid, ok := errors.AsType[*Error](err); !ok || invalid.Field != "locks[0].resize" {
+			t.Errorf("%v: got %v, want an error for locks[0].resize", l, err)
+		}
+	}
+	p, err := Compile(Document{Locks: []LockPolicy{{"prod", "pool", LockSettings{Resize: 2}}, {"*", "pool", LockSettings{Rank: 1}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := [...]uint32{p.Resize("prod", "pool"), p.Resize("prod", "pool/a"), p.Resize("dev", "pool"), p.Extract("prod").Locks[0].Resize}
+	if want := [...]uint32{2, 0, 0, 2}; got != want {
+		t.Errorf("the name, a descendant, another namespace and the export have the sizes %v, want %v", got, want)
 	}
 }

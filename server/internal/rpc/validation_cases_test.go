@@ -130,6 +130,14 @@ var validationCases = map[string]methodCases{
 			{`{"name":"a","permits":2,"take":3}`, invalidArgument, "take", "from 1 to 2"},
 			{`{"name":"a","take":1000001}`, invalidArgument, "take", "from 1 to 1000000"},
 			{`{"name":"a","permits":2,"mode":"MODE_SHARED"}`, invalidMode, "mode", "leave it unset"},
+			{`{"name":"a","numbered":true}`, invalidArgument, "numbered", ""}, // HF-27.10
+			{`{"name":"a","permits":2,"slots":[1]}`, invalidArgument, "slots", ""},
+			{`{"name":"a","take":65,"numbered":true}`, invalidArgument, "take", "at most 64"},
+			{`{"name":"a","take":1,"numbered":true,"slots":[1000000]}`, invalidArgument, "slots", "from 0 to 999999"},
+			{`{"name":"a","take":1,"numbered":true,"slots":[` + strings.Repeat("0,", 64) + `0]}`, invalidArgument, "slots", "at most 64"},
+			{`{"claims":[{"name":"a","take":1}],"numbered":true}`, invalidArgument, "numbered", ""},
+			{`{"claims":[{"name":"a","take":1}],"slots":[0]}`, invalidArgument, "slots", ""},
+			{`{"claims":[{"name":"a","take":64,"numbered":true},{"name":"b","take":1,"numbered":true}]}`, invalidArgument, "claims", "at most 64 in a request"},
 			{`{"name":"a","wait":"-1s"}`, invalidArgument, "wait", "at least 0s"},
 			{`{"name":"a","wait":"86400.001s"}`, invalidArgument, "wait", "at most 24h"},
 			{`{"name":"a","wait":"315576000000s"}`, invalidArgument, "wait", "at most 24h"},
@@ -193,6 +201,8 @@ var validationCases = map[string]methodCases{
 		valid: []string{`{"sessionId":1,"grantId":1}`},
 		bad: []badRequest{
 			{`{"sessionId":1,"grantId":1,"shortenAfter":5,"lease":"1s"}`, invalidArgument, "shorten_after", ""},
+			{`{"sessionId":1,"grantId":1,"shortenAfter":5,"metadata":""}`, invalidArgument, "metadata", ""}, // HF-5.7
+			{`{"sessionId":1,"grantId":1,"metadata":"` + filler(4097) + `"}`, invalidArgument, "metadata", "at most 4096 bytes"},
 			{`{}`, invalidArgument, "grant_id", "at least 1"},
 			{`{"grantId":1}`, invalidArgument, "session_id", "at least 1"},
 			{`{"grantId":-1}`, invalidArgument, "grant_id", "at least 1"},

@@ -1,6 +1,7 @@
 package serve_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -190,5 +191,58 @@ func TestEventsRepeatReleaseRequests(t *testing.T) {
 	got := stream.Msg()
 	if got.GetKind() != v1.SessionEventKind_SESSION_EVENT_KIND_RELEASE_REQUESTED || got.GetGrant().GetReleaseRequested().GetReason() != "deploy" {
 		t.Errorf("got %v, want the release request", got)
+	}
+}
+
+// HF-4.15, HF-5.6
+func TestFailedWaitIsAnErrorInEventAndRetry(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, holdfasttest.Start(t).URL())
+	parent, session := c.mustAcquire(&v1.AcquireRequest{Name: "deploy"}), c.openSession()
+	c.mustAcquire(&v1.AcquireRequest{Name: "db"})
+	stream, err := c.sessions.Events(t.Context(), &v1.EventsRequest{SessionId: session})
+	if err != nil {
+		t.Fatal(err)
+	}
+	nextEvent(t, stream, v1.SessionEventKind_SESSION_EVENT_KIND_STATE)
+	ref := &v1.GrantRef{GrantId: parent.GetGrant().GetId(), SessionId: parent.GetSessionId()}
+	step := &v1.AcquireRequest{Name: "db", RequestId: 1, Wait: durationpb.New(time.Minute), Parents: []*v1.GrantRef{ref}}
+	if _, err := c.Execute(t.Context(), &v1.ExecuteRequest{SessionId: session, Operations: []*v1.Operation{{Operation: &v1.Operation_Acquire{Acquire: step}}}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: ref.GetGrantId(), SessionId: ref.GetSessionId()}); err != nil {
+		t.Fatal(err)
+	}
+	const lost = v1.ErrorReason_ERROR_REASON_PARENT_LOST
+	e := nextEvent(t, stream, v1.SessionEventKind_SESSION_EVENT_KIND_OUTCOME)
+	if e.GetOutcome() != v1.Outcome_OUTCOME_REVOKED || e.GetError().GetReason() != lost || e.GetDetail() == "" || e.GetRetryAfter() != nil {
+		t.Errorf("got %v, want REVOKED with a detail and %v, and no time to retry", e, lost)
+	}
+	step.SessionId = session
+	if _, err := c.Acquire(t.Context(), step); errorDetail(t, err).GetReason() != lost {
+		t.Errorf("the retry returned %v, want %v", err, lost)
+	}
+}
+
+// HF-5.7, HF-27.10
+func TestWatchReportsSlotsAndMetadataChanges(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, holdfasttest.Start(t).URL())
+	stream, err := c.WatchLocks(t.Context(), &v1.WatchLocksRequest{})
+	if err != nil || !stream.Receive() {
+		t.Fatalf("no first message: %v", err)
+	}
+	held := c.mustAcquire(&v1.AcquireRequest{Name: "pool", Permits: 4, Take: 2, Numbered: true, Slots: []uint32{3}})
+	if got, want := nextLockEvent(t, stream).GetClaims()[0].GetSlots(), []uint32{0, 3}; !slices.Equal(got, want) {
+		t.Errorf("the event has the slots %v, want %v", got, want)
+	}
+	for _, metadata := range []*string{nil, new("new")} {
+		renewed, err := c.Renew(t.Context(), &v1.RenewRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId(), Metadata: metadata})
+		if err != nil || renewed.GetMetadataSet() != (metadata != nil) {
+			t.Fatalf("got %v, %v; want metadata_set to be %t", renewed, err, metadata != nil)
+		}
+	}
+	if e := nextLockEvent(t, stream); e.GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED || !e.GetMetadataChanged() || e.GetToken() != held.GetGrant().GetToken() {
+		t.Errorf("got %v, want CONVERTED with metadata_changed and the same token", e)
 	}
 }

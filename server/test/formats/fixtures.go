@@ -134,6 +134,7 @@ func (w *writer) sharded() []Step {
 	billing, _ := w.createToken("billing", "315360000s")
 	tenant := w.openSession("tenant", "t")
 	tenant.execute("release", object{"grantId": tenant.acquire("cron", "reports/daily", object{"minHold": "3000s"})})
+	tenant.execute("release", object{"grantId": tenant.acquire("cron", "devices", object{"permits": 3, "numbered": true, "slots": []any{2}, "minHold": "3000s"})})
 	w.call("AdminService/Freeze", object{"namespace": "tenant", "prefix": "frozen", "reason": "migration"})
 	w.run("namespace move tenant --to west")
 	w.do(call("LockService/Acquire", object{"namespace": "tenant", "name": "moved", "ttl": "3600s", "nonce": "fixture-implicit-moved"}, "").on("n2"))

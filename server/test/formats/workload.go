@@ -19,12 +19,15 @@ quotas:
   - {principal: "token:billing", rate: 5000}
 audit:
   - {namespace: default, prefix: invoices}
+  - {namespace: default, prefix: devices}
   - {namespace: tenant}
 locks:
   - {namespace: default, prefix: limited, min_ttl: 2s, max_ttl: 1h, min_hold: 1s, max_hold: 2h, lock_delay: 1s, max_waiters: 7}
   - {namespace: default, prefix: pool, permits: 5}
   - {namespace: default, prefix: ranked, rank: 3, ordering: enforce}
   - {namespace: tenant, prefix: reports, max_hold: 3h}
+  - {namespace: default, prefix: devices/1, resize: 4}
+  - {namespace: tenant, prefix: devices, resize: 6}
 `
 
 // session sends requests with increasing IDs.
@@ -87,6 +90,11 @@ func (w *writer) useLocks(suffix string) (retry Step) {
 	a.acquire("multi", "", object{"claims": []any{object{"name": name("multi/x"), "mode": "MODE_EXCLUSIVE"}, object{"name": name("multi/y"), "mode": "MODE_SHARED_INTENTION_EXCLUSIVE"}}})
 	a.acquire("worker", name("semaphore"), object{"permits": 3, "take": 2})
 	a.acquire("worker", name("pool"), object{"take": 1})
+	a.acquire("device", name("devices"), object{"permits": 3, "take": 2, "numbered": true, "slots": []any{2}})
+	a.execute("release", object{"grantId": a.acquire("cooling", name("devices"), object{"permits": 3, "numbered": true, "minHold": "3000s"})})
+	b.execute("acquire", object{"owner": "device", "name": name("devices"), "permits": 3, "take": 2, "numbered": true, "slots": []any{1, 0}, "wait": "3000s",
+		"parents": []any{object{"grantId": held, "sessionId": a.id}}})
+	a.execute("renew", object{"grantId": a.acquire("leader", name("invoices/leader"), object{"metadata": "first"}), "metadata": "second"})
 	a.acquire("policy", name("limited"), nil)
 	a.acquire("ordered", name("ranked"), nil)
 	parent := []any{object{"grantId": a.acquire("parent", name("scope"), nil), "sessionId": a.id}}
@@ -166,6 +174,7 @@ func (w *writer) useEverything(snapshot string) (state, local []Step) {
 		call("SessionService/ListSessions", nil, "sessions"),
 		call("AdminService/ListFreezes", nil, "freezes"),
 		call("HistoryService/GetHistory", object{"name": "invoices", "subtree": true, "endTime": now}, "intervals"),
+		call("HistoryService/GetHistory", object{"name": "devices", "subtree": true, "endTime": now}, "intervals"),
 		call("AuditService/ListAuditRecords", object{"category": "admin", "endTime": now}, "records"),
 		call("AuditService/ListAuditRecords", object{"category": "locks", "endTime": now}, "records"),
 		call("AuditService/ListAuditRecords", object{"category": "denials", "endTime": now}, "records"),

@@ -53,6 +53,7 @@ func arguments(command lockcmd.Command) model.Command {
 	case *lockcmd.Renew:
 		m := callerCommand("Renew", c.Caller)
 		m.Lease, m.MinHold, m.ShortenAfter = c.Lease, c.MinHold, c.ShortenAfter
+		m.SetMetadata, m.Metadata = c.SetMetadata, c.Metadata
 		m.Grant, m.Namespace = int64(c.Grant), c.Namespace
 		return m
 	case *lockcmd.Cancel:
@@ -126,7 +127,9 @@ func grantRefs(refs []lockcmd.GrantRef) (out []model.GrantRef) {
 
 func claims(all []lockcmd.Claim) (out []model.Claim) {
 	for _, c := range all {
-		out = append(out, model.Claim{Name: c.Name, Mode: model.Mode(c.Mode), Permits: c.Permits, Take: c.Take})
+		out = append(out, model.Claim{
+			Name: c.Name, Mode: model.Mode(c.Mode), Permits: c.Permits, Take: c.Take, Numbered: c.Numbered, Slots: model.NewSlots(c.Slots.List()),
+		})
 	}
 	return out
 }
@@ -154,7 +157,7 @@ var (
 		lockcmd.TokenNotFound: "TOKEN_NOT_FOUND", lockcmd.TooManyTokens: "TOO_MANY_TOKENS",
 		lockcmd.PolicyViolated: "POLICY_VIOLATED", lockcmd.NotFrozen: "NOT_FROZEN", lockcmd.NoSuchTombstone: "NO_SUCH_TOMBSTONE",
 		lockcmd.LockOrderViolated: "LOCK_ORDER_VIOLATED", lockcmd.DeclarationViolated: "DECLARATION_VIOLATED",
-		lockcmd.DeclarationLimit: "DECLARATION_LIMIT", lockcmd.SelfDeadlock: "SELF_DEADLOCK",
+		lockcmd.DeclarationLimit: "DECLARATION_LIMIT", lockcmd.SelfDeadlock: "SELF_DEADLOCK", lockcmd.ParentLost: "PARENT_LOST",
 		lockcmd.NotServed: "NOT_SERVED", lockcmd.WrongIncarnation: "FENCED", lockcmd.PlacementRefused: "PLACEMENT_REFUSED",
 	}
 	reasons = [...]string{
@@ -171,6 +174,7 @@ var (
 		lockcmd.EventGranted: "granted", lockcmd.EventConverted: "converted",
 		lockcmd.EventGrantEnded: "grant ended", lockcmd.EventSessionEnded: "session ended",
 		lockcmd.EventDeadlock: "deadlock", lockcmd.EventReleaseRequested: "release requested",
+		lockcmd.EventMetadataChanged: "metadata changed",
 	}
 )
 
@@ -191,16 +195,17 @@ var violatedFields = map[lockcmd.CauseCode]string{
 	lockcmd.UpgradeNotAllowed: "mode",
 }
 
-var suspensionCauses = map[lockcmd.CauseCode]string{
+var causes = map[lockcmd.CauseCode]string{
 	lockcmd.SuspendedByFreeze: "freeze", lockcmd.SuspendedByMove: "move",
 	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone",
+	lockcmd.ParentEnded: "parent", lockcmd.TakeExceedsSize: "take", lockcmd.SlotsOutOfRange: "slots",
 }
 
-func suspensionCause(c *lockcmd.Cause) string {
+func causeName(c *lockcmd.Cause) string {
 	if c == nil {
 		return ""
 	}
-	return suspensionCauses[c.Code]
+	return causes[c.Code]
 }
 
 // FromResult converts a lock table result to the model's representation.
@@ -211,7 +216,7 @@ func FromResult(r lockcmd.Result) model.Result {
 		Session: uint64(r.Session), TTL: r.TTL, SessionDeadline: r.SessionDeadline,
 		Grant: grantFromTable(r.Grant), Ended: reasons[r.Ended], Detail: r.Detail,
 		Position: r.Position, BlockersTotal: r.BlockersTotal, Cycle: cycleFromTable(r.Cycle),
-		Name: r.Name, Limit: r.Limit, Floor: r.Floor, Revision: r.Revision, Cause: suspensionCause(r.Cause),
+		Name: r.Name, Limit: r.Limit, Floor: r.Floor, Revision: r.Revision, Cause: causeName(r.Cause),
 	}
 	if q := r.Quota; q.Resource != lockcmd.NoResource {
 		m.Quota = fmt.Sprintf("%d %s per %s", q.Max, q.Resource, q.Scope)
@@ -263,6 +268,6 @@ func fromEvent(e lockcmd.Event) model.Event {
 		Converts: int64(e.Converts), Claims: claims(e.Claims), Victim: model.Index(e.Victim),
 		Result: model.Result{At: model.Index(e.At), Outcome: outcomes[e.Outcome],
 			Grant: grantFromTable(e.Grant), Ended: reasons[e.Ended], Detail: e.Detail,
-			Cycle: cycleFromTable(e.Cycle), Cause: suspensionCause(e.Cause)},
+			Cycle: cycleFromTable(e.Cycle), Cause: causeName(e.Cause)},
 	}
 }

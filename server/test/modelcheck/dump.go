@@ -130,7 +130,9 @@ func formatOwner(o model.Owner) string {
 
 func sortedClaims(claims []model.Claim) (all []lockcmd.Claim) {
 	for _, c := range claims {
-		all = append(all, lockcmd.Claim{Name: c.Name, Mode: lockcmd.Mode(c.Mode), Permits: c.Permits, Take: c.Take})
+		all = append(all, lockcmd.Claim{
+			Name: c.Name, Mode: lockcmd.Mode(c.Mode), Permits: c.Permits, Take: c.Take, Numbered: c.Numbered, Slots: lockcmd.NewSlots(c.Slots.List()...),
+		})
 	}
 	slices.SortFunc(all, func(a, b lockcmd.Claim) int { return strings.Compare(a.Name, b.Name) })
 	return all

@@ -33,6 +33,7 @@ type generator struct {
 	batchLimit int               // exclusive limit on the size of an unscripted batch
 	nesting    int               // percentage of acquires that list parents
 	permits    int               // percentage of claims that are for permits
+	upgraded   bool              // the scenario starts in the highest semantics version
 	lastNested *lockcmd.Acquire
 	admin      int    // percentage of commands that change the policy or tokens
 	revision   uint64 // of the policy
@@ -65,6 +66,7 @@ type knownGrant struct {
 	id     lockcmd.GrantID
 	client *client
 	names  []string
+	ended  bool
 }
 
 var (
@@ -106,6 +108,7 @@ func newGenerator(c chooser) *generator {
 	g.declaring = pick(g, []int{0, 0, 0, 50, 95})
 	g.admin = pick(g, []int{0, 0, 0, 3, 10})
 	g.moves.percent = pick(g, []int{0, 0, 0, 0, 4})
+	g.upgraded = g.chance(70)
 	return g
 }
 
@@ -130,6 +133,9 @@ func (g *generator) batch() lockcmd.Batch {
 		floor := key % 2 * uint64(lockcmd.FirstToken(1)-20) // soon passes the first epoch that a recovery tries
 		b.Commands = append(b.Commands, &lockcmd.Bootstrap{ClusterID: "model", SessionKey: key, TokenFloor: floor},
 			&lockcmd.SetPolicy{Policy: permissivePolicy})
+		if g.upgraded {
+			b.Commands = append(b.Commands, &lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion})
+		}
 		for range 2 + g.IntN(5) {
 			b.Commands = append(b.Commands, g.open())
 		}
@@ -236,6 +242,9 @@ func (g *generator) command() lockcmd.Command {
 	if g.moves.percent > 0 && g.chance(g.moves.percent) {
 		return g.move()
 	}
+	if g.permits > 0 && g.usesVersion4(4) {
+		return g.resize(pick(g, g.hot))
+	}
 	if g.chance(g.admin) {
 		return g.administer()
 	}
@@ -261,8 +270,7 @@ func (g *generator) command() lockcmd.Command {
 		}
 		if grant, owner := g.pickGrant(c); owner != nil {
 			g.renewal = sentRenewal{owner, grant.id, g.index}
-			return g.saveForRetry(owner, &lockcmd.Renew{Caller: g.caller(owner), Grant: grant.id, Namespace: g.expectedNamespace(owner),
-				Lease: pick(g, leases), MinHold: pick(g, minHolds)})
+			return g.saveForRetry(owner, g.renew(owner, grant))
 		}
 	case n < 740:
 		return g.cancel(c)
@@ -303,7 +311,7 @@ func (g *generator) command() lockcmd.Command {
 // grace period early (HF-6.5, HF-6.6, HF-23.10).
 func (g *generator) term() lockcmd.Command {
 	if g.chance(25) {
-		return &lockcmd.SetSemantics{Version: uint32(g.IntN(5))}
+		return &lockcmd.SetSemantics{Version: uint32(g.IntN(lockcmd.MaxSemanticsVersion + 2))}
 	}
 	if g.chance(50) {
 		unknown := &lockcmd.RenewSession{Principal: mainPrincipal, Session: pick(g, []lockcmd.SessionID{1 << 20, 1 << 50, 1<<62 + 1})}
@@ -379,55 +387,37 @@ func (g *generator) acquire(c *client) *lockcmd.Acquire {
 	if g.chance(g.declaring) {
 		g.declare(a)
 	}
+	a.Claims = g.number(a.Claims)
 	return a
-}
-
-// nest gives an acquire parents or enclosing grants, not all of them valid, or makes it a sibling of the previous
-// nested acquire (HF-5.4, HF-5.5).
-func (g *generator) nest(a *lockcmd.Acquire) {
-	if g.chance(60) {
-		a.Owner = fmt.Sprint("t", g.IntN(50))
-	}
-	if g.lastNested != nil && g.chance(30) {
-		a.Claims, a.Parents, a.Enclosing = g.lastNested.Claims, g.lastNested.Parents, g.lastNested.Enclosing
-		return
-	}
-	g.lastNested = a
-	switch g.IntN(4) {
-	case 0:
-		a.Enclosing = g.parents()
-	case 1:
-		a.Parents, a.Enclosing = g.parents(), g.parents()
-	default:
-		a.Parents = g.parents()
-	}
-}
-
-func (g *generator) parents() (refs []lockcmd.GrantRef) {
-	share := pick(g, []int{15, 50, 90})
-	for _, h := range g.grants {
-		if g.chance(share) {
-			ref := lockcmd.GrantRef{Grant: h.id, Session: h.client.id}
-			if g.chance(10) {
-				ref.Session = 0
-			}
-			refs = append(refs, ref)
-		}
-	}
-	return refs
 }
 
 func (g *generator) sessionless() lockcmd.Command {
 	names := []string{"default", "default", "default", "other"}
 	a := &lockcmd.Acquire{Caller: lockcmd.Caller{Principal: pick(g, []string{mainPrincipal, mainPrincipal, otherPrincipal}), Groups: pick(g, groupLists)},
-		Claims: g.pickClaims(2), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
+		Claims: g.number(g.pickClaims(2)), WaitLimit: pick(g, waits), TTL: pick(g, ttls), Namespace: pick(g, names),
 		GrantOptions: lockcmd.GrantOptions{Lease: pick(g, leases), LockDelay: pick(g, delays), Metadata: pick(g, metadataValues)}, Nonce: fmt.Sprint("a", g.IntN(30))}
+	if g.chance(g.nesting / 2) {
+		a.Parents = g.parents()
+	}
 	if g.chance(30) {
 		return &lockcmd.Cancel{Caller: lockcmd.Caller{Principal: a.Principal}, Namespace: a.Namespace,
 			Nonce: a.Nonce}
 	}
 	g.nonces = append(g.nonces, a)
 	return a
+}
+
+// usesVersion4 is like chance, but rarely true in a scenario that would probably reject the command.
+func (g *generator) usesVersion4(percent int) bool {
+	return g.chance(percent) && (g.upgraded || g.chance(5))
+}
+
+func (g *generator) renew(c *client, grant knownGrant) *lockcmd.Renew {
+	r := &lockcmd.Renew{Caller: g.caller(c), Grant: grant.id, Namespace: g.expectedNamespace(c), Lease: pick(g, leases), MinHold: pick(g, minHolds)}
+	if g.usesVersion4(40) {
+		r.SetMetadata, r.Metadata = true, pick(g, metadataValues)
+	}
+	return r
 }
 
 func (g *generator) convert(c *client, grant knownGrant) *lockcmd.Convert {
@@ -496,6 +486,10 @@ func (g *generator) observe(b lockcmd.Batch, fx lockcmd.Effects) {
 			}
 		case e.Kind == lockcmd.EventGrantEnded && !g.chance(20):
 			g.grants = slices.DeleteFunc(g.grants, func(h knownGrant) bool { return h.id == e.Grant.ID })
+		case e.Kind == lockcmd.EventGrantEnded:
+			for i := range g.grants {
+				g.grants[i].ended = g.grants[i].ended || g.grants[i].id == e.Grant.ID
+			}
 		}
 	}
 	if excess := len(g.grants) - 24; excess > 0 {

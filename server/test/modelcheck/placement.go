@@ -97,7 +97,8 @@ func checkExport(source *locktable.Table) error {
 		Placement: lockcmd.Placement{Namespace: namespace, Generation: 1}, Settings: source.ExportSettings(namespace),
 	})
 	target := locktable.New()
-	for _, result := range target.Apply(lockcmd.Batch{Index: 1, Version: 1, Commands: commands}).Results {
+	target.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.SetSemantics{Version: source.SemanticsVersion()}}})
+	for _, result := range target.Apply(lockcmd.Batch{Index: 2, Version: source.SemanticsVersion(), Commands: commands}).Results {
 		if result.Outcome != lockcmd.Done {
 			return fmt.Errorf("the import was refused: %w", result.Err)
 		}

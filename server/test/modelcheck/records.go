@@ -174,6 +174,9 @@ func (r *records) observeEvent(e model.Event, t model.Millis) {
 		count(true, stats.Requests)
 		count(e.Kind == "granted", stats.Acquisitions)
 		r.observeGrant(e, t)
+	case "metadata changed":
+		g := e.Result.Grant
+		r.open(e, &interval{grant: g.ID, token: g.Token, claims: g.Claims, since: r.end(r.find(model.Index{}, g.ID), "CONVERTED", t).since}, t)
 	case "queued":
 		count(true, stats.Requests, stats.Contended)
 		r.open(e, &interval{arrival: e.Arrival, claims: e.Claims, since: t}, t)
@@ -206,7 +209,7 @@ func (r *records) observeGrant(e model.Event, t model.Millis) {
 	g := e.Result.Grant
 	next := &interval{grant: g.ID, token: g.Token, claims: g.Claims, since: t}
 	if old := r.find(model.Index{}, g.ID); old != nil {
-		if old.token == g.Token && slices.Equal(old.claims, g.Claims) {
+		if old.token == g.Token && old.hasClaims(g.Claims) {
 			return
 		}
 		next.since = r.end(old, "CONVERTED", t).since
@@ -222,6 +225,17 @@ func (r *records) open(e model.Event, i *interval, t model.Millis) {
 func (r *records) end(i *interval, result string, t model.Millis) *interval {
 	i.end, i.length, i.result = r.now, t-i.from, strings.ToLower(result)
 	return i
+}
+
+// hasClaims ignores what can change during an interval: the size of a semaphore, and the slots of a request.
+func (i *interval) hasClaims(claims []model.Claim) bool {
+	return slices.EqualFunc(i.claims, claims, func(a, b model.Claim) bool {
+		a.Permits = b.Permits
+		if i.arrival != (model.Index{}) {
+			a.Slots = b.Slots
+		}
+		return a == b
+	})
 }
 
 // find returns an open wait or hold, or nil.
@@ -253,7 +267,7 @@ func (r *records) diffOpenIntervals(m *model.Table) string {
 		}
 	}
 	for _, g := range m.Grants {
-		if i := r.find(model.Index{}, g.ID); i == nil || i.token != g.Token || !slices.Equal(i.claims, g.Explicit) {
+		if i := r.find(model.Index{}, g.ID); i == nil || i.token != g.Token || !i.hasClaims(g.Explicit) {
 			return fmt.Sprintf("the events leave grant %d as %+v, but it has token %d and %v", g.ID, i, g.Token, g.Explicit)
 		}
 	}

@@ -22,7 +22,10 @@ type coverage struct {
 	victims, reordered           map[int]int // resolved cycles by length
 }
 
-const accessWithdrawn = "wait without access"
+const (
+	accessWithdrawn = "wait without access"
+	failedWait      = "wait failed for "
+)
 
 var quotaRejections = []string{"namespace sessions", "namespace grants", "namespace waiters",
 	"principal sessions", "principal grants", "principal waiters"}
@@ -54,7 +57,9 @@ func (cov *coverage) add(b lockcmd.Batch, situations []situation, fx lockcmd.Eff
 			cov.arrivals++
 		case lockcmd.EventOutcome:
 			cov.outcomes[outcomes[e.Outcome]]++
-			if e.Outcome == lockcmd.Revoked && e.Ended == lockcmd.NotEnded {
+			if lockcmd.IsFailure(e.Outcome, e.Cause) {
+				cov.ends[failedWait+causeName(e.Cause)]++
+			} else if e.Outcome == lockcmd.Revoked && e.Ended == lockcmd.NotEnded {
 				cov.ends[accessWithdrawn]++
 			}
 		case lockcmd.EventGrantEnded:
@@ -127,6 +132,11 @@ func (cov *coverage) missing(minCount int) (all []string) {
 	}
 	if cov.ends[accessWithdrawn] == 0 {
 		all = append(all, "no policy change ended a wait")
+	}
+	for _, cause := range []string{"parent", "take", "slots"} {
+		if cov.ends[failedWait+cause] == 0 {
+			all = append(all, "no "+failedWait+cause)
+		}
 	}
 	for _, name := range slices.Concat(rejections[1:], quotaRejections) {
 		if name != "" && cov.rejections[name] == 0 { // those of the step limits have no name, because the model has no steps

@@ -20,6 +20,9 @@ var notInCommands = []protoreflect.FullName{
 	"holdfast.peer.v1.Identity.token_id",
 }
 
+// neverSet are the fields of a command that no call can set. A declaration only counts permits (HF-27.10).
+var neverSet = []string{"Acquire.GrantOptions.Declaration.Claims.Numbered", "Acquire.GrantOptions.Declaration.Claims.Slots"}
+
 // checklist maps each command, field and enum value to whether a script has produced it.
 type checklist map[string]bool
 
@@ -32,7 +35,7 @@ func TestCorpusProducesEveryCommandAndField(t *testing.T) {
 		run(parse(input), hooks{applied: list.add})
 	}
 	for _, name := range slices.Sorted(maps.Keys(list)) {
-		if !list[name] {
+		if !list[name] && !slices.Contains(neverSet, name) {
 			t.Errorf("no script produces %s: extend the steps, and add a script to testdata/corpus.txt", name)
 		}
 	}

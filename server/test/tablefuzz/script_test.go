@@ -23,7 +23,7 @@ type stepKind struct {
 const (
 	optGroups      = 'a'
 	optBadGuard    = 'b' // or another stale precondition, such as a revision
-	optClaim       = 'c' // name (counted from the one after the step's), mode, and from 13: permits, take; repeatable
+	optClaim       = 'c' // name (counted from the one after the step's), mode, and from 13: permits, take, as optPermits; repeatable
 	optLockDelay   = 'd'
 	optDeclaration = 'e' // job, then name and mode of each further declared claim
 	optFlag        = 'f' // the boolean of the command
@@ -39,7 +39,7 @@ const (
 	optPriority    = 'p'
 	optNonce       = 'q'
 	optRequestID   = 'r'
-	optPermits     = 's' // permits, take
+	optPermits     = 's' // permits, take, and if odd: numbered, with preferred slots from 3
 	optText        = 't' // metadata or reason
 	optPrincipal   = 'u'
 	optOnDeadlock  = 'v'
@@ -70,9 +70,9 @@ var stepKinds = ['Z' + 1]stepKind{
 	'K': {(*world).renewSession, 1, "k"},
 	'L': {(*world).setLimits, 1, "fs"},
 	'M': {(*world).move, 3, "bf"},
-	'N': {(*world).renew, 2, "klmr"},
+	'N': {(*world).renew, 3, "klmrtt"},
 	'O': {(*world).openSession, 2, "qty"},
-	'P': {(*world).setPolicy, 3, "bcdlmprswxy"},
+	'P': {(*world).setPolicy, 4, "bcdffflmprswxy"},
 	'Q': {(*world).requestRelease, 2, "lt"},
 	'R': {(*world).release, 8, "fkr"},
 	'S': {(*world).revokeSession, 1, "t"},

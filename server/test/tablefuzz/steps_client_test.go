@@ -141,12 +141,15 @@ func acked(s step, from *session) uint64 {
 	return choose(s, optAcked, 0, n-1, n-2, 1, n+1)
 }
 
-// claim takes a name, a mode, and optionally the permits of a semaphore and how many to take.
+// claim takes a name, a mode, and optionally the permits of a semaphore, how many to take, and their numbering.
 func claim(name, mode int, permits values) *v1.Claim {
 	c := &v1.Claim{Name: pick(name, names...), Mode: pick(mode, modes...)}
 	if permits != nil {
 		c.Mode, c.Permits = 0, pick[uint32](permits.at(0), 3, 3, 3, 0, 2)
 		c.Take = min(uint32(1+permits.at(1)%3), cmp.Or(c.Permits, 3))
+		if numbering := permits.at(2); numbering%2 == 1 {
+			c.Numbered, c.Slots = true, pick(numbering/2, nil, []uint32{2}, []uint32{4, 1, 1}, []uint32{1, 0})
+		}
 	}
 	return c
 }
@@ -196,13 +199,13 @@ func (w *world) declaration(v values, claims []*v1.Claim) *v1.Declaration {
 func (w *world) acquireRequest(s step) *v1.AcquireRequest {
 	var permits values
 	if v, ok := s.option(optPermits); ok {
-		permits = values{v.at(0), v.at(1)}
+		permits = values{v.at(0), v.at(1), v.at(2)}
 	}
 	claims := []*v1.Claim{claim(s.at(1), s.at(2), permits)}
 	for _, v := range s.all(optClaim) {
 		permits = nil
 		if v.at(2) >= 13 {
-			permits = values{v.at(3), v.at(4)}
+			permits = values{v.at(3), v.at(4), v.at(2) - 13}
 		}
 		claims = appendClaim(claims, claim(s.at(1)+1+v.at(0), v.at(1), permits))
 	}
@@ -216,6 +219,7 @@ func (w *world) acquireRequest(s step) *v1.AcquireRequest {
 	r.Claims = claims
 	if len(claims) == 1 {
 		r.Claims, r.Name, r.Mode, r.Permits, r.Take = nil, claims[0].GetName(), claims[0].GetMode(), claims[0].GetPermits(), claims[0].GetTake()
+		r.Numbered, r.Slots = claims[0].GetNumbered(), claims[0].GetSlots()
 	}
 	if v, ok := s.option(optDeclaration); ok {
 		r.Declaration = w.declaration(v, claims)
@@ -263,6 +267,8 @@ func (w *world) renew(s step) {
 	}
 	if v, ok := s.option(optFlag); ok { // shortens after the latest entry, or one of the two before it
 		r.Lease, r.MinHold, r.ShortenAfter = nil, nil, max(w.table.Index(), 3)-uint64(v.at(0)%3)
+	} else if s.has(optText) {
+		r.Metadata = new(choose(s, optText, "", "note", "", "a longer note"))
 	}
 	w.operation(s, from, &r.SessionId, &r.Acked, &v1.Operation{Operation: &v1.Operation_Renew{Renew: r}})
 }

@@ -61,7 +61,8 @@ func (w *world) clearTombstone(s step) {
 }
 
 // setPolicy takes the roles, a prefix and a tenant. Its options set a lock policy for the prefix, except that each
-// claim option sets one limit of the tenant's quota, and the lease option limits the TTL.
+// claim option sets one limit of the tenant's quota, the lease option limits the TTL, and the flag option
+// takes a name and resizes its semaphore.
 func (w *world) setPolicy(s step) {
 	prefix, tenants := pick(s.at(1), prefixes...), []string{alice, bob}
 	rule := &v1.Rule{Actions: []string{"lock", "read", "revoke"}, Namespace: choose(s, optNamespace, policy.Wildcard, namespaces...)}
@@ -97,10 +98,23 @@ func (w *world) setPolicy(s step) {
 			}
 		}
 	}
+	if v, ok := s.option(optFlag); ok {
+		resize(document, pick(v.at(0), names...), pick[uint32](v.at(1), 1, 2, 5))
+	}
 	revision := w.table.AdmissionState().Revision
 	request := &v1.SetPolicyRequest{Policy: document, ExpectedRevision: choose(s, optBadGuard, nil, new(revision+1), &revision)}
 	request.Rollback = revision%2 == 1
 	w.call(&peerv1.Call{Identity: operator(s), Call: &peerv1.Call_SetPolicy{SetPolicy: request}})
+}
+
+func resize(document *v1.Policy, name string, size uint32) {
+	for _, entry := range document.GetLocks() {
+		if entry.GetNamespace() == namespaces[0] && entry.GetPrefix() == name {
+			entry.Resize = size
+			return
+		}
+	}
+	document.Locks = append(document.Locks, &v1.LockPolicy{Namespace: namespaces[0], Prefix: name, Resize: size})
 }
 
 // quota sets every numeric field that a claim option selects, so it needs no change for a new limit.

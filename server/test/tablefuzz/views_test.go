@@ -24,7 +24,9 @@ func (w *world) readViews() {
 			w.browse(namespace)
 		}
 		if settings := w.table.ExportSettings(namespace); w.table.Placement(namespace).State == lockcmd.Sealed {
-			must("import the settings in another cluster", locktable.New().CheckImport(namespace, settings))
+			other := locktable.New()
+			other.Apply(lockcmd.Batch{Index: 1, Commands: []lockcmd.Command{&lockcmd.SetSemantics{Version: w.table.SemanticsVersion()}}})
+			must("import the settings in another cluster", other.CheckImport(namespace, settings))
 		}
 		marshal(protoconv.QuotaUsage(w.table, lockcmd.NamespaceScope, namespace))
 	}

@@ -83,7 +83,7 @@ func (d *Deriver) selects(namespace string, claims []lockcmd.Claim) bool {
 func (d *Deriver) toLocks(claims ...lockcmd.Claim) []Lock {
 	start := len(d.locks)
 	for _, c := range claims {
-		d.locks = append(d.locks, Lock{c.Name, c.Mode.String(), c.Take})
+		d.locks = append(d.locks, Lock{c.Name, c.Mode.String(), c.Take, c.Slots.List()})
 	}
 	return d.locks[start:]
 }
@@ -97,7 +97,7 @@ func (d *Deriver) event(e *lockcmd.Event) {
 	if d.selects(e.Namespace, e.Claims) || len(e.Grant.Claims) > 1 && d.selects(e.Namespace, e.Grant.Claims) {
 		d.describeEvent(Locks, e)
 	}
-	if e.Outcome == lockcmd.Revoked && e.Ended == lockcmd.NotEnded { // access was withdrawn (HF-15.3)
+	if e.Outcome == lockcmd.Revoked && e.Ended == lockcmd.NotEnded && !lockcmd.IsFailure(e.Outcome, e.Cause) { // access was withdrawn (HF-15.3)
 		d.describeEvent(Denials, e).Result = PermissionDenied
 	}
 }
@@ -135,6 +135,8 @@ func eventNames(e *lockcmd.Event) (action, result string) {
 		return "lock.end", endNames[e.Ended]
 	case lockcmd.EventReleaseRequested:
 		return "lock.notify", Done
+	case lockcmd.EventMetadataChanged:
+		return "lock.update", Done
 	case lockcmd.EventSessionEnded:
 		return "session.end", endNames[e.Ended]
 	case lockcmd.EventDeadlock:

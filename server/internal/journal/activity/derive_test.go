@@ -184,7 +184,7 @@ func TestTokenRecordOmitsTheHash(t *testing.T) {
 
 func TestEncodingMatchesStructTagsAndProto(t *testing.T) {
 	for _, text := range []string{"plain", `","action":"forged`, "line\nbreak", `back\slash`, "größe", "\xff"} {
-		r := Record{Time: time.Unix(1, 5000).UTC(), Locks: []Lock{{text, "IX", 2}, {Name: text}}, Details: Details(object{"k": text})}
+		r := Record{Time: time.Unix(1, 5000).UTC(), Locks: []Lock{{text, "IX", 2, []uint32{0, 7}}, {Name: text}}, Details: Details(object{"k": text})}
 		for _, field := range reflect.ValueOf(&r).Elem().Fields() {
 			if field.Kind() == reflect.String {
 				field.SetString(text)

@@ -79,6 +79,7 @@ var (
 		lockcmd.LockOrderViolated:   "lock_order_violated",
 		lockcmd.DeclarationViolated: "declaration_violated",
 		lockcmd.SelfDeadlock:        "self_deadlock",
+		lockcmd.ParentLost:          "parent_lost",
 		lockcmd.DeclarationLimit:    "declaration_limit",
 	}
 	//exhaustive:enforce

@@ -18,6 +18,13 @@ var suspensionReasons = map[lockcmd.CauseCode]string{
 	lockcmd.SuspendedByTombstone: "blocked after a recovery or a move, because an earlier holder may still be running",
 }
 
+// failureReasons explain a waiter that has failed (HF-4.15).
+var failureReasons = map[lockcmd.CauseCode]string{
+	lockcmd.ParentEnded:     "a parent grant is no longer held",
+	lockcmd.TakeExceedsSize: "the semaphore was resized to fewer permits than the request takes",
+	lockcmd.SlotsOutOfRange: "the semaphore was resized to more slots than the request can use",
+}
+
 // EndGraceHint names the command that ends a grace period (HF-23.10).
 const EndGraceHint = "if no client still holds a lock from before, end it with: holdfast cluster end-grace"
 
@@ -46,6 +53,9 @@ func OutcomeReason(outcome lockcmd.Outcome, ended lockcmd.EndReason, detail stri
 	}
 	if outcome == lockcmd.Suspended {
 		return suspensionReasons[cause.Code]
+	}
+	if lockcmd.IsFailure(outcome, cause) {
+		return failureReasons[cause.Code]
 	}
 	if outcome == lockcmd.Revoked && ended == lockcmd.NotEnded { // HF-15.3
 		return accessWithdrawnReason

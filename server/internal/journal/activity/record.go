@@ -29,9 +29,10 @@ func (c Category) String() string { return [...]string{"admin", "denials", "lock
 
 // Lock is a lock name with the abbreviation of its mode.
 type Lock struct {
-	Name string `json:"name"`
-	Mode string `json:"mode,omitempty"`
-	Take uint32 `json:"take,omitempty"`
+	Name  string   `json:"name"`
+	Mode  string   `json:"mode,omitempty"`
+	Take  uint32   `json:"take,omitempty"`
+	Slots []uint32 `json:"slots,omitempty"`
 }
 
 // Record describes one action. Fields that do not apply are zero. They are documented on
@@ -110,7 +111,20 @@ func appendLocks(b []byte, locks []Lock) []byte {
 	for _, l := range locks {
 		b = appendQuoted(append(b, `{"name":`...), l.Name)
 		b = appendString(b, `,"mode":`, l.Mode)
-		b = append(appendNumber(b, `,"take":`, uint64(l.Take)), "},"...)
+		b = appendNumber(b, `,"take":`, uint64(l.Take))
+		b = append(appendSlots(b, l.Slots), "},"...)
+	}
+	b[len(b)-1] = ']'
+	return b
+}
+
+func appendSlots(b []byte, slots []uint32) []byte {
+	if len(slots) == 0 {
+		return b
+	}
+	b = append(b, `,"slots":[`...)
+	for _, slot := range slots {
+		b = append(strconv.AppendUint(b, uint64(slot), 10), ',')
 	}
 	b[len(b)-1] = ']'
 	return b

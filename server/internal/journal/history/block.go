@@ -25,8 +25,13 @@ const (
 	partFilter = iota
 	partRecords
 
-	formatVersion = 1
-	maxPartBytes  = 1 << 20 // bounds allocations for corrupt input
+	// A block has the lowest format that can represent it, so that a node can be rolled back until the cluster
+	// has activated numbered permits.
+	firstFormat    = 1
+	numberedFormat = 2
+	maxFormat      = numberedFormat
+
+	maxPartBytes = 1 << 20 // bounds allocations for corrupt input
 
 	// oldAge is the age from which a grant or request counts as old.
 	oldAge lockcmd.Millis = 2000
@@ -70,6 +75,7 @@ type frame struct {
 // block is an entry of the index. Only corrupt ever changes.
 type block struct {
 	header
+	format  uint8
 	sizes   [2]uint32
 	corrupt atomic.Bool
 	segment *segment // nil if the block has not been written yet
@@ -115,8 +121,8 @@ func (b *block) associatedData(part int) []byte {
 	return appendFixed(append([]byte("history"), byte(part)), &b.header)
 }
 
-func (c codec) appendFrame(dst []byte, h header, sizes [2]uint32) []byte {
-	return c.appendChecked(dst, appendFixed(nil, &frame{formatVersion, h, sizes}))
+func (c codec) appendFrame(dst []byte, b *block, sizes [2]uint32) []byte {
+	return c.appendChecked(dst, appendFixed(nil, &frame{b.format, b.header, sizes}))
 }
 
 // appendBlock appends the stored form of a block, given its filter and compressed records.
@@ -127,7 +133,7 @@ func (c codec) appendBlock(dst []byte, b *block, parts [2][]byte) (_ []byte, siz
 		}
 		sizes[i] = uint32(len(parts[i]) + crc32.Size)
 	}
-	dst = c.appendFrame(dst, b.header, sizes)
+	dst = c.appendFrame(dst, b, sizes)
 	return c.appendChecked(c.appendChecked(dst, parts[partFilter]), parts[partRecords]), sizes, nil
 }
 
@@ -137,13 +143,13 @@ func (c codec) readFrame(f io.ReaderAt, offset int64) (*block, error) {
 		return nil, err
 	}
 	var fr frame
-	if _, err := binary.Decode(data, binary.LittleEndian, &fr); err != nil || fr.Version < formatVersion {
+	if _, err := binary.Decode(data, binary.LittleEndian, &fr); err != nil || fr.Version < firstFormat {
 		return nil, errCorrupt
 	}
-	if fr.Version > formatVersion {
-		return nil, fmt.Errorf("the block has format %d, but this version supports up to %d", fr.Version, formatVersion)
+	if fr.Version > maxFormat {
+		return nil, fmt.Errorf("the block has format %d, but this version supports up to %d", fr.Version, maxFormat)
 	}
-	return &block{header: fr.Header, sizes: fr.Sizes, offset: offset}, nil
+	return &block{header: fr.Header, format: fr.Version, sizes: fr.Sizes, offset: offset}, nil
 }
 
 // readPart returns the filter or the compressed records of a block.

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 )
 
-// converted is the result of a hold that a conversion replaced with another.
+// converted is the result of a hold that a conversion or a change of metadata replaced with another.
 const converted = "converted"
 
 // maxRevokers bounds Log.revokers during a backlog that never drains.
@@ -113,6 +113,9 @@ func (l *Log) derive(e *lockcmd.Event, revoker string) {
 		r.HoldRecord, r.result = *e.Before, converted
 		l.add(&r)
 		r.result = ""
+		if e.Kind == lockcmd.EventMetadataChanged {
+			r.Metadata = e.Metadata
+		}
 	case e.Kind == lockcmd.EventGrantEnded:
 		r.Since, r.result = l.at.Cluster-e.Held, activity.EndName(e.Ended)
 	case e.Kind != lockcmd.EventGranted && e.Outcome != lockcmd.Granted, e.Grant.Depth > 1:
@@ -130,6 +133,9 @@ func (l *Log) add(r *record) {
 	}
 	r.at = l.at
 	b.records = l.encoder.append(b.records, r)
+	if lockcmd.HasNumbered(r.Claims) {
+		b.format = numberedFormat
+	}
 	if r.result == "" || r.Since <= b.From.Cluster { // otherwise this block also has the start record
 		b.filter.addRecord(r, b.isOld(r.Since))
 	}

@@ -68,7 +68,7 @@ func (n *node) time(second float64) *time.Time {
 func (n *node) apply(commands ...lockcmd.Command) (first lockcmd.Result) {
 	n.entries = append(n.entries, commands)
 	index := len(n.entries)
-	effects := n.table.Apply(lockcmd.Batch{Index: uint64(index), Stamp: int64(index) * 1000, Commands: commands})
+	effects := n.table.Apply(lockcmd.Batch{Index: uint64(index), Stamp: int64(index) * 1000, Version: n.table.SemanticsVersion(), Commands: commands})
 	if !n.absent {
 		n.Applied(&journal.Entry{Appended: n.time(float64(index)).Add(n.skew), Commands: commands, Effects: effects})
 	}

@@ -79,7 +79,8 @@ type buffer struct {
 	records []byte
 	filter  filter
 	count   int
-	shared  bool // a query may be reading records, so the buffer must not be reused
+	format  uint8 // 0 unless a record needs more than firstFormat
+	shared  bool  // a query may be reading records, so the buffer must not be reused
 }
 
 // Open loads the index of the files in config.Dir without changing them. It cannot fail, because history
@@ -126,7 +127,7 @@ func (l *Log) startBlock(from mark, cause Cause) {
 func (l *Log) recycle(b *buffer) {
 	if !b.shared && len(l.spare) < maxSpareBuffers {
 		clear(b.filter)
-		b.records, b.count = b.records[:0], 0
+		b.records, b.count, b.format = b.records[:0], 0, 0
 		l.spare = append(l.spare, b)
 	}
 }

@@ -39,7 +39,7 @@ func (r *record) clone() *record {
 	c := *r
 	c.Claims = make([]lockcmd.Claim, len(r.Claims))
 	for i, claim := range r.Claims {
-		claim.Name = strings.Clone(claim.Name)
+		claim.Name, claim.Slots = strings.Clone(claim.Name), claim.Slots.Clone()
 		c.Claims[i] = claim
 	}
 	for _, s := range c.texts() {
@@ -59,7 +59,7 @@ func (r *record) size() int {
 		n += len(*s)
 	}
 	for _, c := range r.Claims {
-		n += 24 + len(c.Name)
+		n += 24 + len(c.Name) + len(c.Slots)
 	}
 	return n
 }
@@ -100,10 +100,23 @@ func (e *encoder) append(b []byte, r *record) []byte {
 	b = appendString(appendString(b, r.Metadata), r.Owner)
 	b = binary.AppendVarint(b, int64(len(r.Claims)))
 	for _, c := range r.Claims {
+		b = appendClaim(b, &c)
+	}
+	return b
+}
+
+// encodedNumbered takes the place of the mode IX in a numbered claim. Only blocks in numberedFormat have it.
+const encodedNumbered = lockcmd.X + 1
+
+func appendClaim(b []byte, c *lockcmd.Claim) []byte {
+	if c.Numbered {
+		b = appendString(binary.AppendVarint(b, int64(encodedNumbered)), c.Name)
+		b = appendString(b, string(c.Slots))
+	} else {
 		b = appendString(binary.AppendVarint(b, int64(c.Mode)), c.Name)
-		if c.Mode == lockcmd.IX { // the only mode that can have permits
-			b = binary.AppendVarint(binary.AppendVarint(b, int64(c.Permits)), int64(c.Take))
-		}
+	}
+	if c.Mode == lockcmd.IX { // the only mode that can have permits
+		b = binary.AppendVarint(binary.AppendVarint(b, int64(c.Permits)), int64(c.Take))
 	}
 	return b
 }
@@ -186,7 +199,10 @@ func (d *decoder) atMost(limit int) int {
 }
 
 func (d *decoder) claim() lockcmd.Claim {
-	c := lockcmd.Claim{Mode: lockcmd.Mode(d.atMost(int(lockcmd.X))), Name: d.string()}
+	c := lockcmd.Claim{Mode: lockcmd.Mode(d.atMost(int(encodedNumbered))), Name: d.string()}
+	if c.Mode == encodedNumbered {
+		c.Mode, c.Numbered, c.Slots = lockcmd.IX, true, lockcmd.Slots(d.string())
+	}
 	if c.Mode == lockcmd.IX {
 		c.Permits, c.Take = uint32(d.int()), uint32(d.int())
 	}

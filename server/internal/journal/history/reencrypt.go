@@ -77,7 +77,7 @@ func (l *Log) copyBlocks(dst, src *os.File, blocks []*block) error {
 		}
 		if errors.Is(err, errCorrupt) {
 			l.markCorrupt(b)
-			stored = l.codec.appendFrame(stored[:0], b.header, b.sizes)
+			stored = l.codec.appendFrame(stored[:0], b, b.sizes)
 		} else if err != nil {
 			return err
 		}

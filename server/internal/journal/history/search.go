@@ -206,7 +206,7 @@ func (s *search) visit(r *record) {
 	case end == nil:
 	case end.at.Pos < r.at.Pos: // the history is ahead of the table
 		ended = false
-	case r.result == "" && r.Token == end.Token && slices.Equal(r.Claims, end.Claims):
+	case r.result == "" && r.Token == end.Token && r.Metadata == end.Metadata && slices.EqualFunc(r.Claims, end.Claims, isSameClaim):
 		s.add(end, r.at, false)
 	default:
 		s.addConverted(end)
@@ -221,6 +221,11 @@ func (s *search) visit(r *record) {
 	case !ended:
 		s.add(r.clone(), r.at, false)
 	}
+}
+
+// isSameClaim ignores what can change within an interval: the size of a semaphore, and the slots of a waiter.
+func isSameClaim(a, b lockcmd.Claim) bool {
+	return a.Name == b.Name && a.Mode == b.Mode && a.Take == b.Take
 }
 
 // addEstimated adds an interval of a grant or request that has no earlier record.

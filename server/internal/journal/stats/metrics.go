@@ -123,7 +123,7 @@ func (m *Metrics) event(e *lockcmd.Event) {
 		} else {
 			m.aborted.Inc()
 		}
-	case lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested:
+	case lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested, lockcmd.EventMetadataChanged:
 	}
 }
 

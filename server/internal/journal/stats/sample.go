@@ -60,7 +60,7 @@ func countersOf(e *lockcmd.Event) counterSet {
 		return 1<<holdsEnded | countersOfEnd(e.Ended)
 	case lockcmd.EventDeadlock:
 		return 1 << Deadlocks
-	case lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested:
+	case lockcmd.EventSessionEnded, lockcmd.EventReleaseRequested, lockcmd.EventMetadataChanged:
 	}
 	return 0
 }

@@ -140,9 +140,17 @@ func appendClaims(b []byte, claims []lockcmd.Claim) []byte {
 		b = binary.AppendUvarint(b, uint64(claims[i].Take))
 		if claims[i].Take > 0 {
 			b = binary.AppendUvarint(b, uint64(claims[i].Permits))
+			b = appendNumbering(b, &claims[i])
 		}
 	}
 	return b
+}
+
+func appendNumbering(b []byte, c *lockcmd.Claim) []byte {
+	if !c.Numbered {
+		return append(b, 0)
+	}
+	return appendString(append(b, 1), string(c.Slots))
 }
 
 func appendCycle(b []byte, cycle []lockcmd.CycleStep) []byte {
@@ -261,7 +269,10 @@ func (r *eventReader) claims() []lockcmd.Claim {
 		claims[i].Name = r.string()
 		claims[i].Take = uint32(r.uvarint())
 		if claims[i].Take > 0 {
-			claims[i].Permits = uint32(r.uvarint())
+			claims[i].Permits, claims[i].Numbered = uint32(r.uvarint()), r.byte() != 0
+		}
+		if claims[i].Numbered {
+			claims[i].Slots = lockcmd.Slots(r.string())
 		}
 	}
 	return claims

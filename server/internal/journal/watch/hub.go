@@ -228,7 +228,7 @@ func isSessionEvent(e *lockcmd.Event) bool {
 		return true
 	case lockcmd.EventGrantEnded:
 		return e.Ended != lockcmd.Released
-	case lockcmd.EventQueued, lockcmd.EventGranted, lockcmd.EventConverted, lockcmd.EventDeadlock:
+	case lockcmd.EventQueued, lockcmd.EventGranted, lockcmd.EventConverted, lockcmd.EventDeadlock, lockcmd.EventMetadataChanged:
 	}
 	return false
 }

@@ -31,6 +31,8 @@ func fill(v reflect.Value, next *uint64) {
 		v.SetUint(*next << 20)
 	case reflect.Uint64:
 		v.SetUint(*next << 50)
+	case reflect.Bool:
+		v.SetBool(true)
 	case reflect.Uint8:
 		v.SetUint(*next % 256)
 	default:

@@ -134,7 +134,8 @@ func recomputeSessionUsage(st *state.State, s *state.Session) lockcmd.Usage {
 	for g := range s.EachGrant() {
 		u.Add(lockcmd.Usage{Grants: 1, Bytes: g.Bytes()})
 		for h := range g.EachHold() {
-			u.Bytes += state.ClaimBytes([]lockcmd.Claim{st.LockOf(h).ClaimOf(g, h.Mode)})
+			claim := []lockcmd.Claim{st.LockOf(h).ClaimOf(g, h.Mode)}
+			u.Bytes += state.ClaimBytes(claim) + state.NumberedBytes(claim)
 		}
 	}
 	for r := s.Waits.First; r != nil; r = r.SessionLinks.Next {

@@ -227,8 +227,14 @@ func checkSemaphore(l *state.Lock) error {
 			claims, queue = append(claims, qe.Request.Named[at]), append(queue, qe)
 		}
 	}
-	switch {
-	case held > int64(s.Permits):
+	st := l.NS.State
+	mayHaveShrunk := st.Policy != nil && st.Globals.Version >= lockcmd.Version4
+	switch resize := st.Admission.Policy.Resize(l.NS.Name, l.Name); {
+	case resize != 0 && resize != s.Permits:
+		return fmt.Errorf("the size is %d, but the policy imposes %d", s.Permits, resize)
+	case slices.ContainsFunc(queue, func(qe *state.QueueEntry) bool { return qe.Take > s.Permits }):
+		return fmt.Errorf("a waiter takes more than %d permits", s.Permits)
+	case held > int64(s.Permits) && !mayHaveShrunk:
 		return fmt.Errorf("%d of %d permits are held", held, s.Permits)
 	case held+delayed != s.Taken:
 		return fmt.Errorf("%d permits are taken, but the count is %d", held+delayed, s.Taken)
@@ -238,6 +244,42 @@ func checkSemaphore(l *state.Lock) error {
 		return fmt.Errorf("the queue for permits differs from that of the lock")
 	case s.Taken == 0 && s.Waiters == 0:
 		return fmt.Errorf("it is unused, but was not removed")
+	}
+	return checkSlots(l)
+}
+
+// checkSlots checks that no holder shares a slot, and that the index has exactly the taken slots (HF-27.10).
+func checkSlots(l *state.Lock) error {
+	users := map[uint32]int{}
+	for ts := range l.EachTombstone() {
+		at, _ := lockcmd.FindClaim(ts.Claims, l.Name)
+		c := ts.Claims[at]
+		if c.HasUnknownSlots() && c.Take != c.Permits {
+			return fmt.Errorf("the slots of tombstone %d are unknown, but it leaves permits free", ts.Grant)
+		}
+		for _, slot := range c.Slots.List() {
+			users[slot]++
+		}
+	}
+	for h := range l.EachHold() {
+		c := l.ClaimOf(l.NS.State.GrantOf(h), h.Mode)
+		if c.Numbered && (c.Slots.Len() != int(c.Take) || !slices.IsSorted(c.Slots.List())) {
+			return fmt.Errorf("a holder has the malformed claim %v", c)
+		}
+		for _, slot := range c.Slots.List() {
+			users[slot]++
+			if users[slot] > 1 {
+				return fmt.Errorf("slot %d is taken twice", slot)
+			}
+		}
+	}
+	for slot, n := range users {
+		if got := l.Semaphore.Slots.Users(slot); got != n {
+			return fmt.Errorf("slot %d has %d users, but the count is %d", slot, n, got)
+		}
+	}
+	if got := l.Semaphore.Slots.Len(); got != len(users) {
+		return fmt.Errorf("%d slots are taken, but the count is %d", len(users), got)
 	}
 	return nil
 }

@@ -2,7 +2,7 @@ package lockcmd
 
 import "strings"
 
-// Cause explains a rejection or the outcome Suspended with a code and its arguments. Other packages turn it into a message.
+// Cause explains a rejection or an outcome with a code and its arguments. Other packages turn it into a message.
 //
 // A cached result is replicated state, so it must not contain text that the server composes. Builds that
 // word the text differently would have different state hashes (HF-10.7). A Cause is never modified.
@@ -48,6 +48,11 @@ const (
 	SuspendedByMove
 	SuspendedByGracePeriod // Numbers[1] is the GraceCause, or 0 for a recovery
 	SuspendedByTombstone
+
+	// For ParentLost and PermitsMismatch, and for the outcome Revoked of a waiter that fails with these errors (HF-4.15).
+	ParentEnded     // Numbers[0] is a required parent (HF-5.6)
+	TakeExceedsSize // Numbers[0] is the size that an operator has set (HF-27.11)
+	SlotsOutOfRange // likewise; the free slots are above the number of permits that the request named
 
 	// CauseCodeEnd follows the last code.
 	CauseCodeEnd

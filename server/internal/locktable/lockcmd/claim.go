@@ -17,9 +17,17 @@ type Claim struct {
 	// A claim with a positive Take has the mode IX and takes that many of a semaphore's Permits (HF-27.1).
 	// In a command, Permits may be 0 to use the number from the policy.
 	Permits, Take uint32
+
+	// A Numbered claim for permits has the Slots that a request prefers, or those that a grant or tombstone
+	// holds (HF-27.10). The claims of a declaration are not numbered.
+	Numbered bool
+	Slots    Slots
 }
 
 func (c Claim) String() string {
+	if c.Numbered {
+		return fmt.Sprintf("%s:%d/%d#%s", c.Name, c.Take, c.Permits, strings.Join(strings.Fields(strings.Trim(fmt.Sprint(c.Slots.List()), "[]")), "+"))
+	}
 	if c.TakesPermits() {
 		return fmt.Sprintf("%s:%d/%d", c.Name, c.Take, c.Permits)
 	}
@@ -88,7 +96,7 @@ func FindClaim(claims []Claim, name string) (at int, found bool) {
 func CloneClaims(claims []Claim) []Claim {
 	own := make([]Claim, len(claims))
 	for i, c := range claims {
-		c.Name = strings.Clone(c.Name)
+		c.Name, c.Slots = strings.Clone(c.Name), c.Slots.Clone()
 		own[i] = c
 	}
 	return own

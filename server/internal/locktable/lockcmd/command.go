@@ -180,6 +180,9 @@ type (
 		// ShortenAfter, if not 0, makes the command shorten the lease instead, provided that its latest
 		// renewal was in the entry with this index. Lease and MinHold are then 0.
 		ShortenAfter uint64
+		// If SetMetadata is true, Metadata replaces that of the grant, and ShortenAfter is 0 (HF-5.7).
+		SetMetadata bool
+		Metadata    string
 	}
 
 	// Cancel ends the wait of the request with ID Caller.Request (HF-4.9). A sessionless acquire

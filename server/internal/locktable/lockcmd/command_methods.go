@@ -69,9 +69,17 @@ func (c *CloseSession) Size() int          { return commandOverhead + senderSize
 func (c *CloseSession) MinVersion() uint32 { return InitialVersion }
 func (c *CloseSession) isCommand()         {}
 
-func (c *Acquire) Kind() string       { return "acquire" }
-func (c *Acquire) MinVersion() uint32 { return InitialVersion }
-func (c *Acquire) isCommand()         {}
+func (c *Acquire) Kind() string { return "acquire" }
+func (c *Acquire) isCommand()   {}
+
+func (c *Acquire) MinVersion() uint32 {
+	for i := range c.Claims {
+		if c.Claims[i].Numbered {
+			return Version4
+		}
+	}
+	return InitialVersion
+}
 
 func (c *Acquire) Subject() Subject {
 	if c.Session == 0 {
@@ -93,7 +101,7 @@ func (c *Acquire) Size() int {
 	for _, claim := range c.Claims {
 		n += claimOverhead + len(claim.Name)
 		if claim.TakesPermits() {
-			n += permitsOverhead
+			n += permitsOverhead + len(claim.Slots)
 		}
 	}
 	return n
@@ -126,11 +134,16 @@ func (c *Convert) Size() int {
 		senderSize(c.Sender()) + len(c.Name) + len(c.Namespace)
 }
 
-func (c *Renew) Kind() string     { return "renew" }
-func (c *Renew) Idempotent() bool { return true }
-func (c *Renew) isCommand()       {}
+func (c *Renew) Kind() string { return "renew" }
+func (c *Renew) isCommand()   {}
+
+// Idempotent is false if a duplicate could undo a later change of the metadata.
+func (c *Renew) Idempotent() bool { return !c.SetMetadata || c.Request != 0 }
 
 func (c *Renew) MinVersion() uint32 {
+	if c.SetMetadata {
+		return Version4
+	}
 	if c.ShortenAfter != 0 {
 		return Version3
 	}
@@ -142,7 +155,7 @@ func (c *Renew) Subject() Subject {
 }
 
 func (c *Renew) Size() int {
-	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace)
+	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace) + len(c.Metadata)
 }
 
 func (c *Cancel) Kind() string       { return "cancel" }
@@ -279,10 +292,16 @@ func (c *SetCapacity) Size() int          { return commandOverhead }
 func (c *SetCapacity) MinVersion() uint32 { return InitialVersion }
 func (c *SetCapacity) isCommand()         {}
 
-func (c *SetPolicy) Kind() string       { return "set_policy" }
-func (c *SetPolicy) Subject() Subject   { return Subject{} }
-func (c *SetPolicy) MinVersion() uint32 { return InitialVersion }
-func (c *SetPolicy) isCommand()         {}
+func (c *SetPolicy) Kind() string     { return "set_policy" }
+func (c *SetPolicy) Subject() Subject { return Subject{} }
+func (c *SetPolicy) isCommand()       {}
+
+func (c *SetPolicy) MinVersion() uint32 {
+	if c.Policy.Resizes() {
+		return Version4
+	}
+	return InitialVersion
+}
 
 // Idempotent is false without a revision, because a duplicate could undo a later change.
 func (c *SetPolicy) Idempotent() bool { return c.CheckRevision }

@@ -12,6 +12,7 @@ const (
 	EventSessionEnded                          // a session ended; see Event.Ended
 	EventDeadlock                              // a deadlock was resolved
 	EventReleaseRequested                      // the holder is asked to release a grant; see GrantInfo.Notice
+	EventMetadataChanged                       // a renewal replaced the metadata of a grant
 )
 
 // Event describes a state change. The server uses events to notify waiters and watchers.
@@ -30,7 +31,7 @@ type Event struct {
 	Grant     GrantInfo
 	Ended     EndReason
 	Detail    string
-	Cause     *Cause      // explains the outcome Suspended, and has no names; read-only
+	Cause     *Cause      // explains the outcome Suspended or a failed wait, and has no names; read-only
 	Cycle     []CycleStep // set in EventDeadlock and in the victim's EventOutcome
 	Victim    Index       // in EventDeadlock, the victim's arrival; zero after a reorder
 
@@ -46,7 +47,7 @@ type Event struct {
 	// if there is none, for example if only a tombstone or another waiter blocks the request.
 	Blocking *Blocking
 
-	// Before describes the grant as it was before a conversion that took effect. Otherwise it is nil.
+	// Before describes the grant as it was before a conversion or a change of metadata. Otherwise it is nil.
 	Before *HoldRecord
 }
 

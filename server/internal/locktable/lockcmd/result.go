@@ -21,7 +21,7 @@ const (
 	Cancelled                // by a Cancel, or for the reason in Result.Ended
 	DeadlockVictim           // the wait was aborted to break a deadlock
 	SessionEnded             // the session ended during the wait
-	Revoked                  // an operator revoked the session during the wait, or withdrew access if Ended is zero (HF-15.3)
+	Revoked                  // an operator revoked the session during the wait, or withdrew access if Ended is zero (HF-15.3); but see IsFailure
 	Suspended                // replaces Held or WaitLimitReached if only the service holds the request back; see Result.Cause
 )
 
@@ -63,6 +63,7 @@ const (
 	Throttled                     // the batch has no steps left for the sender, so the command had no effect (HF-12.1)
 	QueueTooLarge                 // the sender has used its share of the namespace's wait queue (HF-12.2)
 	SelfDeadlock                  // the request would wait for the enclosing grant in Result.Cause (HF-5.5)
+	ParentLost                    // the required parent in Result.Cause is not held (HF-5.6)
 )
 
 // EndReason is the reason why a session or grant ended.
@@ -115,7 +116,7 @@ type Result struct {
 	Grant  GrantInfo // after a Release, Depth is the remaining depth
 	Ended  EndReason // why the session or grant ended, if known
 	Detail string    // the operator's reason for a revocation or a freeze
-	Cause  *Cause    // explains Suspended and some rejections, even in a replay; read-only
+	Cause  *Cause    // explains Suspended, a failed wait and some rejections, even in a replay; read-only
 	Err    error     // explains InvalidPolicy and PlacementRefused, which are never cached
 
 	Position      int       // if Queued, the one-based position among conflicting waiters
@@ -196,6 +197,9 @@ func IsRefusal(command Command, result *Result) bool {
 	}
 	return false
 }
+
+// IsFailure reports whether a waiter has failed with the error that the cause describes (HF-4.15).
+func IsFailure(outcome Outcome, cause *Cause) bool { return outcome == Revoked && cause != nil }
 
 // EarlierDeadline returns the earlier of two deadlines, where 0 means none.
 func EarlierDeadline(a, b Millis) Millis { return min(cmp.Or(a, b), cmp.Or(b, a)) }

@@ -95,6 +95,7 @@ type TombstoneView struct {
 	Grant   lockcmd.GrantID
 	Mode    lockcmd.Mode
 	Take    uint32
+	Slots   lockcmd.Slots
 	Until   lockcmd.Millis
 	MinHold bool // Until is the end of a minimum hold, not of a lock delay
 
@@ -283,7 +284,7 @@ func lockView(l *state.Lock) LockView {
 		for _, c := range h.Claims {
 			if c.Name == l.Name {
 				v.Tombstones = append(v.Tombstones, TombstoneView{
-					Grant: h.Grant, Mode: c.Mode, Take: c.Take, Until: h.Deadline, MinHold: h.MinHold, Principal: h.Principal,
+					Grant: h.Grant, Mode: c.Mode, Take: c.Take, Slots: c.Slots, Until: h.Deadline, MinHold: h.MinHold, Principal: h.Principal,
 				})
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/codec"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/internal/state"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
 const (
@@ -199,6 +200,18 @@ func (x *subtable) addJobs(ds *state.Declarations) {
 			x.add(r)
 		}
 	}
+	x.addResizes(ds)
+}
+
+// addResizes adds a policy with only the sizes that the safety test takes from it (HF-27.11).
+func (x *subtable) addResizes(ds *state.Declarations) {
+	var resizes policy.Document
+	for name, res := range ds.Resources {
+		if res.Resize != 0 {
+			resizes.Locks = append(resizes.Locks, policy.LockPolicy{Namespace: ds.Deferred[0].NS.Name, Prefix: name, LockSettings: policy.LockSettings{Resize: res.Resize}})
+		}
+	}
+	x.add(&state.StoredPolicy{Document: resizes})
 }
 
 // addSemaphore adds all users of a semaphore that has waiters. s may be nil.

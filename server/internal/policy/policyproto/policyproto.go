@@ -73,7 +73,7 @@ func lockFromProto(m *v1.LockPolicy) policy.LockPolicy {
 	return policy.LockPolicy{Namespace: m.GetNamespace(), Prefix: m.GetPrefix(), LockSettings: policy.LockSettings{
 		MinTTL: millis(m.GetMinTtl()), MaxTTL: millis(m.GetMaxTtl()),
 		MinHold: millis(m.GetMinHold()), MaxHold: millis(m.GetMaxHold()), LockDelay: millis(m.GetLockDelay()),
-		MaxWaiters: m.GetMaxWaiters(), Permits: m.GetPermits(), Rank: m.GetRank(), Ordering: m.GetOrdering(),
+		MaxWaiters: m.GetMaxWaiters(), Permits: m.GetPermits(), Rank: m.GetRank(), Ordering: m.GetOrdering(), Resize: m.GetResize(),
 	}}
 }
 
@@ -81,7 +81,7 @@ func lockToProto(l policy.LockPolicy) *v1.LockPolicy {
 	return &v1.LockPolicy{
 		Namespace: l.Namespace, Prefix: l.Prefix, MinTtl: duration(l.MinTTL), MaxTtl: duration(l.MaxTTL),
 		MinHold: duration(l.MinHold), MaxHold: duration(l.MaxHold), LockDelay: duration(l.LockDelay),
-		MaxWaiters: l.MaxWaiters, Permits: l.Permits, Rank: l.Rank, Ordering: l.Ordering,
+		MaxWaiters: l.MaxWaiters, Permits: l.Permits, Rank: l.Rank, Ordering: l.Ordering, Resize: l.Resize,
 	}
 }
 

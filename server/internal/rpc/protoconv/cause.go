@@ -48,11 +48,38 @@ func causeError(c *lockcmd.Cause) *v1.Error {
 		return declarationLimitError(n[0], "waiting requests with a declaration per namespace, or fewer while other principals have some")
 	case lockcmd.WaitsForEnclosing:
 		return apierror.New(apierror.SelfDeadlock, name, n[0])
+	case lockcmd.ParentEnded:
+		detail := apierror.New(apierror.ParentLost, n[0])
+		detail.Field = "parents"
+		return detail
+	case lockcmd.TakeExceedsSize:
+		detail := resizeError(n[0], "fewer than the request takes")
+		detail.Field, detail.Limit, detail.Hint = "take", fmt.Sprintf("from 1 to %d", n[0]), "take fewer permits"
+		return detail
+	case lockcmd.SlotsOutOfRange:
+		detail := resizeError(n[0], "and too few slots are free below the number that the request specifies")
+		detail.Field, detail.Limit = "permits", fmt.Sprintf("at least %d", n[0])
+		detail.Hint = "request the new number of permits, with an item for each new slot"
+		return detail
 	case lockcmd.SuspendedByFreeze, lockcmd.SuspendedByMove, lockcmd.SuspendedByGracePeriod, lockcmd.SuspendedByTombstone:
 		// These explain an outcome, not a rejection.
 	case lockcmd.CauseCodeEnd:
 	}
 	return apierror.Unsupported("cause", c.Code)
+}
+
+// failureError returns the error with which a waiter has failed, or nil (HF-4.15).
+func failureError(outcome lockcmd.Outcome, cause *lockcmd.Cause) *v1.Error {
+	if !lockcmd.IsFailure(outcome, cause) {
+		return nil
+	}
+	return causeError(cause)
+}
+
+func resizeError(size int64, problem string) *v1.Error {
+	detail := apierror.New(apierror.PermitsMismatch, "", 0, 0)
+	detail.Message = fmt.Sprintf("an operator has resized the semaphore to %d permits, %s", size, problem)
+	return detail
 }
 
 func violationError(field string, c *lockcmd.Cause) *v1.Error {

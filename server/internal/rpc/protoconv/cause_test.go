@@ -26,6 +26,9 @@ func TestEveryCauseHasMessage(t *testing.T) {
 		lockcmd.TooManyDeclarations:    "2 active declarations per namespace",
 		lockcmd.TooManyDeclaredMembers: "2 grants and requests per declaration",
 		lockcmd.TooManyDeclaredWaiters: "2 waiting requests with a declaration per namespace",
+		lockcmd.ParentEnded:            "parent grant 2 is no longer held",
+		lockcmd.TakeExceedsSize:        "to 2 permits, fewer than the request takes",
+		lockcmd.SlotsOutOfRange:        "to 2 permits, and too few slots are free",
 	}
 	for code := lockcmd.TTLNotAllowed; code < lockcmd.CauseCodeEnd; code++ {
 		if activity.OutcomeReason(lockcmd.Suspended, lockcmd.NotEnded, "", &lockcmd.Cause{Code: code}) != "" {

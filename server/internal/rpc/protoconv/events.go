@@ -34,7 +34,8 @@ func SessionEvent(item *watch.Item) *v1.EventsResponse {
 		Ended:      endReasons[e.Ended],
 		Cycle:      toCycle(e.Cycle),
 		Detail:     activity.EventReason(e),
-		RetryAfter: toRetryAfter(e.Cause, item.Time),
+		RetryAfter: toRetryAfter(e.Outcome, e.Cause, item.Time),
+		Error:      failureError(e.Outcome, e.Cause),
 		Stamp:      toStamp(e.At, item.Time),
 		Cursor:     item.Cursor(),
 		Cluster:    toClusterRef(item.Incarnation),
@@ -71,21 +72,22 @@ func LockEvent(item *watch.Item) *v1.WatchLocksResponse {
 		claims = e.Grant.Claims
 	}
 	return &v1.WatchLocksResponse{
-		Kind:           kind,
-		Claims:         toClaims(claims),
-		SessionId:      uint64(e.Session),
-		Owner:          e.Owner,
-		RequestId:      e.Request,
-		GrantId:        int64(e.Grant.ID),
-		Token:          int64(e.Grant.Token),
-		ParentGrantIds: toGrantIDs(e.Grant.Parents),
-		Outcome:        outcomes[e.Outcome],
-		Ended:          endReasons[e.Ended],
-		Cycle:          toCycle(e.Cycle),
-		Detail:         activity.EventReason(e),
-		Stamp:          toStamp(e.At, item.Time),
-		Cursor:         item.Cursor(),
-		Cluster:        toClusterRef(item.Incarnation),
+		Kind:            kind,
+		Claims:          toClaims(claims),
+		SessionId:       uint64(e.Session),
+		Owner:           e.Owner,
+		RequestId:       e.Request,
+		GrantId:         int64(e.Grant.ID),
+		Token:           int64(e.Grant.Token),
+		ParentGrantIds:  toGrantIDs(e.Grant.Parents),
+		MetadataChanged: e.Kind == lockcmd.EventMetadataChanged,
+		Outcome:         outcomes[e.Outcome],
+		Ended:           endReasons[e.Ended],
+		Cycle:           toCycle(e.Cycle),
+		Detail:          activity.EventReason(e),
+		Stamp:           toStamp(e.At, item.Time),
+		Cursor:          item.Cursor(),
+		Cluster:         toClusterRef(item.Incarnation),
 	}
 }
 
@@ -95,7 +97,7 @@ func lockEventKind(e *lockcmd.Event) v1.LockEventKind {
 		return v1.LockEventKind_LOCK_EVENT_KIND_QUEUED
 	case lockcmd.EventGranted:
 		return v1.LockEventKind_LOCK_EVENT_KIND_GRANTED
-	case lockcmd.EventConverted:
+	case lockcmd.EventConverted, lockcmd.EventMetadataChanged:
 		return v1.LockEventKind_LOCK_EVENT_KIND_CONVERTED
 	case lockcmd.EventDeadlock:
 		return v1.LockEventKind_LOCK_EVENT_KIND_DEADLOCK

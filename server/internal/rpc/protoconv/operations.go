@@ -261,6 +261,8 @@ func (p fieldPath) parseClaims(req *v1.AcquireRequest, single *[1]lockcmd.Claim)
 		p.forbid("mode", req.GetMode() != 0, "cannot be combined with claims"),
 		p.forbid("permits", req.GetPermits() != 0, "cannot be combined with claims"),
 		p.forbid("take", req.GetTake() != 0, "cannot be combined with claims"),
+		p.forbid("numbered", req.GetNumbered(), "cannot be combined with claims"),
+		p.forbid("slots", len(req.GetSlots()) > 0, "cannot be combined with claims"),
 	); err != nil {
 		return nil, err
 	}
@@ -283,7 +285,7 @@ func (p fieldPath) parseClaims(req *v1.AcquireRequest, single *[1]lockcmd.Claim)
 			return nil, err
 		}
 	}
-	return claims, nil
+	return claims, p.checkNumbered(claims)
 }
 
 // checkHolder validates the fields that identify the holder of a grant (HF-5.3).
@@ -312,8 +314,10 @@ func (b *commandBuilder) renew(path fieldPath, req *v1.RenewRequest) (lockcmd.Co
 	minHold, minHoldErr := path.parseDuration("min_hold", req.GetMinHold(), 0)
 	c := &lockcmd.Renew{
 		Caller: caller, Grant: lockcmd.GrantID(req.GetGrantId()), Namespace: req.GetNamespace(), Lease: lease, MinHold: minHold,
-		ShortenAfter: req.GetShortenAfter(),
+		ShortenAfter: req.GetShortenAfter(), SetMetadata: req.Metadata != nil, Metadata: req.GetMetadata(),
 	}
+	err = cmp.Or(err, path.checkString("metadata", c.Metadata, maxMetadataBytes),
+		path.forbid("metadata", c.SetMetadata && c.ShortenAfter != 0, "cannot be combined with shorten_after"))
 	if err == nil && c.ShortenAfter != 0 && (lease != 0 || minHold != 0) {
 		err = path.invalid("shorten_after", "cannot be combined with lease or min_hold; set them in the renewal before", "")
 	}

@@ -73,7 +73,8 @@ func describeRejection(subject lockcmd.Subject, a Applied) *v1.Error {
 			detail.Hint = "use a new request ID; if an acquire opened this session, that was request 1, so count from 2"
 		}
 		return detail
-	case lockcmd.PolicyViolated, lockcmd.LockOrderViolated, lockcmd.DeclarationViolated, lockcmd.DeclarationLimit, lockcmd.SelfDeadlock:
+	case lockcmd.PolicyViolated, lockcmd.LockOrderViolated, lockcmd.DeclarationViolated, lockcmd.DeclarationLimit, lockcmd.SelfDeadlock,
+		lockcmd.ParentLost:
 		return causeError(a.Cause)
 	case lockcmd.ConversionWaiting:
 		return apierror.New(apierror.ConversionWaiting, subject.Grant)

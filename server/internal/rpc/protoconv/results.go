@@ -163,13 +163,17 @@ func (b *resultBuilder) build(a Applied) *v1.OperationResult {
 	}
 	switch c := a.Command.(type) { //nolint:gochecksumtype // other commands are not operations
 	case *lockcmd.Acquire:
+		if err := failureError(a.Outcome, a.Cause); err != nil {
+			err.Stamp = a.stamp()
+			return ErrorResult(err)
+		}
 		return b.acquire(a, c.Session == 0)
 	case *lockcmd.Release:
 		return b.release(a)
 	case *lockcmd.Convert:
 		return b.convert(a)
 	case *lockcmd.Renew:
-		return b.renew(a)
+		return b.renew(a, c.SetMetadata)
 	case *lockcmd.Cancel:
 		return b.cancel(a)
 	default:
@@ -188,7 +192,7 @@ func (b *resultBuilder) acquire(a Applied, implicitSession bool) *v1.OperationRe
 		Cycle:         toCycle(a.Cycle),
 		Ended:         endReasons[a.Ended],
 		Detail:        activity.OutcomeReason(a.Outcome, a.Ended, a.Detail, a.Cause),
-		RetryAfter:    toRetryAfter(a.Cause, a.Time),
+		RetryAfter:    toRetryAfter(a.Outcome, a.Cause, a.Time),
 		Stamp:         a.fillStamp(&s.stamp),
 		FirstIndex:    a.First,
 		Cluster:       b.cluster,
@@ -222,19 +226,20 @@ func (b *resultBuilder) convert(a Applied) *v1.OperationResult {
 		Cycle:         toCycle(a.Cycle),
 		Ended:         endReasons[a.Ended],
 		Detail:        activity.OutcomeReason(a.Outcome, a.Ended, a.Detail, a.Cause),
-		RetryAfter:    toRetryAfter(a.Cause, a.Time),
+		RetryAfter:    toRetryAfter(a.Outcome, a.Cause, a.Time),
 		Stamp:         a.stamp(),
 		FirstIndex:    a.First,
 		Cluster:       b.cluster,
 	}}}
 }
 
-func (b *resultBuilder) renew(a Applied) *v1.OperationResult {
+func (b *resultBuilder) renew(a Applied, metadataSet bool) *v1.OperationResult {
 	return &v1.OperationResult{Result: &v1.OperationResult_Renew{Renew: &v1.RenewResponse{
-		Grant:      toGrant(&a.Grant),
-		Stamp:      a.stamp(),
-		FirstIndex: a.First,
-		Cluster:    b.cluster,
+		Grant:       toGrant(&a.Grant),
+		MetadataSet: metadataSet,
+		Stamp:       a.stamp(),
+		FirstIndex:  a.First,
+		Cluster:     b.cluster,
 	}}}
 }
 

@@ -100,10 +100,16 @@ func toClaims(claims []lockcmd.Claim) []*v1.Claim {
 	}
 	backing := make([]v1.Claim, len(claims))
 	out := make([]*v1.Claim, len(claims))
-	for i, c := range claims {
-		out[i] = &backing[i]
-		out[i].Name, out[i].Mode = c.Name, modes[c.Mode]
-		out[i].Permits, out[i].Take = c.Permits, c.Take
+	for i := range claims {
+		out[i] = fillClaim(&backing[i], &claims[i])
+	}
+	return out
+}
+
+func fillClaim(out *v1.Claim, c *lockcmd.Claim) *v1.Claim {
+	out.Name, out.Mode, out.Permits, out.Take = c.Name, modes[c.Mode], c.Permits, c.Take
+	if c.Numbered {
+		out.Numbered, out.Slots = true, c.Slots.List()
 	}
 	return out
 }
@@ -138,9 +144,7 @@ func (s *grantStorage) fill(g *lockcmd.GrantInfo) *v1.Grant {
 		s.deadlines.MaxHoldMs = g.Deadlines.MaxHold
 	}
 	if len(g.Claims) == 1 {
-		s.claim.Name, s.claim.Mode = g.Claims[0].Name, modes[g.Claims[0].Mode]
-		s.claim.Permits, s.claim.Take = g.Claims[0].Permits, g.Claims[0].Take
-		s.claims[0] = &s.claim
+		s.claims[0] = fillClaim(&s.claim, &g.Claims[0])
 		out.Claims = s.claims[:]
 	} else {
 		out.Claims = toClaims(g.Claims)
@@ -181,8 +185,8 @@ func toBlockers(blockers ...lockcmd.Blocker) []*v1.Blocker {
 }
 
 // toRetryAfter returns the time until the cause of the outcome Suspended ends, or nil if that is unknown or past.
-func toRetryAfter(cause *lockcmd.Cause, now lockcmd.Millis) *durationpb.Duration {
-	if cause == nil || cause.Numbers[0] <= now {
+func toRetryAfter(outcome lockcmd.Outcome, cause *lockcmd.Cause, now lockcmd.Millis) *durationpb.Duration {
+	if outcome != lockcmd.Suspended || cause.Numbers[0] <= now {
 		return nil
 	}
 	return toDuration(cause.Numbers[0] - now)

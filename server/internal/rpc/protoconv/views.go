@@ -35,7 +35,7 @@ func Lock(l *view.LockView, now lockcmd.Millis) *v1.Lock {
 		out.Tombstones = append(out.Tombstones, &v1.Tombstone{
 			GrantId: int64(tombstone.Grant), Mode: modes[tombstone.Mode], ExpiresIn: toDuration(max(tombstone.Until-now, 0)),
 			MinHold: tombstone.MinHold,
-			Take:    tombstone.Take, Principal: tombstone.Principal,
+			Take:    tombstone.Take, Slots: tombstone.Slots.List(), Principal: tombstone.Principal,
 		})
 	}
 	return out

@@ -168,7 +168,7 @@ func (f Filter) claims(claims []*v1.Claim) (hidden int) {
 			claims[visible], claims[i] = claim, claims[visible]
 			visible++
 		} else {
-			claim.Name, claim.Permits, claim.Take = Name, 0, 0
+			*claim = v1.Claim{Name: Name, Mode: claim.GetMode()}
 		}
 	}
 	return len(claims) - visible

@@ -72,10 +72,10 @@ func Revoke(st *state.State, c lockcmd.Command, g *state.Grant) *Rejection {
 	return Access(FirstDenied(st.AccessOf(c.Sender()), policy.Revoke, g.Session().Namespace, g.NamedClaims(nil)) == "")
 }
 
-// ClaimsToAuthorize returns the claims on which a renewal needs the lock action. Only one that lengthens the
-// minimum hold has any, because that outlasts the grant (HF-15.2).
+// ClaimsToAuthorize returns the claims on which a renewal needs the lock action. Only one that publishes metadata
+// has any, or one that lengthens the minimum hold, because that outlasts the grant (HF-15.2).
 func ClaimsToAuthorize(g *state.Grant, c *lockcmd.Renew) []lockcmd.Claim {
-	if c.MinHold <= g.MinHoldLeft() || g.State().IsV0() {
+	if c.MinHold <= g.MinHoldLeft() && !c.SetMetadata || g.State().IsV0() {
 		return nil
 	}
 	return g.NamedClaims(nil)

@@ -4,7 +4,6 @@
 package admit
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
@@ -71,15 +70,22 @@ func Upgrade(st *state.State, r *state.Request, changed []lockcmd.Claim, wait lo
 	return checkDeclared(st, r.Session, r.Declaration, lockcmd.ExpandClaims(nil, r.Named))
 }
 
-// Renewal checks that the grant may have the new durations.
+// Renewal checks that the grant may have the new durations and metadata.
 func Renewal(st *state.State, g *state.Grant, c *lockcmd.Renew) *Rejection {
 	if no := Lock(st, &c.Caller, g.Session().Namespace, ClaimsToAuthorize(g, c)); no != nil {
 		return no
 	}
-	if no := Durations(st, g, c.Lease, c.MinHold); no != nil || c.MinHold == 0 {
+	if no := Durations(st, g, c.Lease, c.MinHold); no != nil || c.MinHold == 0 && !c.SetMetadata {
 		return no
 	}
-	return Quotas(st, &g.Session().Tenant, lockcmd.Usage{Bytes: g.MissingReservation()})
+	var need lockcmd.Usage
+	if c.MinHold > 0 {
+		need.Bytes = g.MissingReservation()
+	}
+	if c.SetMetadata {
+		need.Bytes += int64(len(c.Metadata) - len(g.Metadata))
+	}
+	return Quotas(st, &g.Session().Tenant, need)
 }
 
 // Wait checks that an enqueued request may wait: that it is within the limits of its queues (HF-12), its
@@ -111,26 +117,6 @@ type GrantSpec struct {
 	Arrival  lockcmd.Index
 
 	Inherited state.OperatorDeadline
-}
-
-// ResolvePermits returns a copy of the claims in which every claim for permits has the size of its semaphore, or
-// a rejection if a claim does not fit that size (HF-27.2).
-func ResolvePermits(st *state.State, ns *state.Namespace, named []lockcmd.Claim) ([]lockcmd.Claim, *Rejection) {
-	named = slices.Clone(named)
-	for i, c := range named {
-		if !c.TakesPermits() {
-			continue
-		}
-		size := cmp.Or(st.Admission.Policy.Lock(ns.Name, c.Name).Permits, c.Permits)
-		if l := ns.Find(c.Name); size != 0 && l != nil && l.Semaphore != nil {
-			size = l.Semaphore.Permits
-		}
-		if c.Take > size || c.Permits != 0 && c.Permits != size {
-			return nil, &Rejection{Reason: lockcmd.PermitsMismatch, Name: c.Name, Limit: size}
-		}
-		named[i].Permits = size
-	}
-	return named, nil
 }
 
 // resolveNesting returns the valid parents of an acquire.

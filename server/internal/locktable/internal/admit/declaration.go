@@ -67,7 +67,7 @@ func resolveDeclaration(st *state.State, spec *GrantSpec) *Rejection {
 	claims = lockcmd.CloneClaims(claims)
 	for i := range claims {
 		if c := &claims[i]; c.Take > 0 && c.Permits == 0 {
-			c.Permits = st.Admission.Policy.Lock(s.Namespace, c.Name).Permits
+			c.Permits = cmp.Or(st.Admission.Policy.Resize(s.Namespace, c.Name), st.Admission.Policy.Lock(s.Namespace, c.Name).Permits)
 			if c.Take > c.Permits {
 				return because(lockcmd.DeclarationViolated, lockcmd.NewCause(lockcmd.DeclaresTooMany, c.Name, int64(c.Take), int64(c.Permits)))
 			}
@@ -90,7 +90,7 @@ func checkDeclared(st *state.State, s *state.Session, d *lockcmd.Declaration, ex
 		switch n := j.Need(c.Name); {
 		case n == nil || !n.Mode.Covers(c.Mode):
 			return because(lockcmd.DeclarationViolated, lockcmd.NewCause(lockcmd.ClaimNotDeclared, c.Name, int64(c.Mode)))
-		case c.Take > 0 && (n.Requested+c.Take > n.Take || c.Permits != n.Permits):
+		case c.Take > 0 && (n.Requested+c.Take > n.Take || c.Permits != n.Permits && n.Resource.Resize == 0):
 			return because(lockcmd.DeclarationViolated,
 				lockcmd.NewCause(lockcmd.PermitsNotDeclared, c.Name, int64(n.Requested+c.Take), int64(c.Permits), int64(n.Take), int64(n.Permits)))
 		}

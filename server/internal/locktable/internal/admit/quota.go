@@ -63,7 +63,8 @@ func ByteQuotas(st *state.State, namespace, principal string, need int64) *Rejec
 
 // AcquireUsage returns what the acquire needs for a new grant.
 func AcquireUsage(c *lockcmd.Acquire, st *state.State, expanded []lockcmd.Claim) lockcmd.Usage {
-	n := state.GrantBytes(c.Owner, c.Metadata, c.Listed()) + int64(state.DeclarationBytes(c.Declaration, st)) + state.ClaimBytes(expanded)
+	n := state.GrantBytes(c.Owner, c.Metadata, c.Listed()) + int64(state.DeclarationBytes(c.Declaration, st)) + state.ClaimBytes(expanded) +
+		state.NumberedBytes(c.Claims)
 	if c.MayLeaveTombstone() && !st.IsV0() {
 		n += state.DelayedClaimSize * int64(len(expanded))
 	}

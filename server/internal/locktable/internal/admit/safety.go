@@ -57,7 +57,7 @@ func fits(n *state.Need, total lockcmd.Claim) bool {
 	if !total.Mode.Compatible(n.Held.Mode) {
 		conflicts--
 	}
-	return conflicts == 0 && (total.Take == 0 || n.Resource.Taken-int64(n.Held.Take)+int64(total.Take) <= int64(n.Permits))
+	return conflicts == 0 && (total.Take == 0 || n.Resource.Taken-int64(n.Held.Take)+int64(total.Take) <= int64(n.Size()))
 }
 
 // fitsNow reports whether all declared claims fit beside the current allocations.
@@ -116,7 +116,7 @@ func sharedNeeds(ds *state.Declarations, yield func(banker.Need) bool) {
 		for i := range j.Needs {
 			n := &j.Needs[i]
 			if isShared(n.Resource) &&
-				!yield(banker.Need{Job: j.Index, Name: n.Resource.Index, Declared: amountOf(n.Claim), Held: amountOf(n.Held), Permits: n.Permits}) {
+				!yield(banker.Need{Job: j.Index, Name: n.Resource.Index, Declared: amountOf(n.Claim), Held: amountOf(n.Held), Permits: n.Size()}) {
 				return
 			}
 		}

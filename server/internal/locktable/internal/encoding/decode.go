@@ -46,6 +46,9 @@ func (d *Decoder) Claim(name string) lockcmd.Claim {
 	if d.Extension(encodedPermits) {
 		return lockcmd.Claim{Name: name, Mode: lockcmd.IX, Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
 	}
+	if d.Extension(encodedNumbered) {
+		return lockcmd.Claim{Name: name, Mode: lockcmd.IX, Numbered: true, Slots: lockcmd.Slots(d.Text()), Permits: uint32(d.Uint()), Take: uint32(d.Uint())}
+	}
 	return lockcmd.Claim{Name: name, Mode: d.Mode()}
 }
 
@@ -65,6 +68,13 @@ func (d *Decoder) GrantIDs(tag ExtensionTag) (ids []lockcmd.GrantID) {
 		ids = append(ids, lockcmd.GrantID(d.Int()))
 	}
 	return ids
+}
+
+func (d *Decoder) Numbers(tag ExtensionTag) []uint32 {
+	if !d.Extension(tag) {
+		return nil
+	}
+	return DecodeList(d, func(d *Decoder) uint32 { return uint32(d.Uint()) })
 }
 
 func (d *Decoder) QuotaLimit() (q lockcmd.QuotaLimit) {

@@ -45,6 +45,9 @@ func (e *Encoder) DigestInput(command lockcmd.Command) {
 		if e.Extension(ExtRenewedIn, c.ShortenAfter != 0) {
 			e.Uint(c.ShortenAfter)
 		}
+		if e.Extension(ExtMetadata, c.SetMetadata) {
+			e.Text(c.Metadata)
+		}
 	default:
 		panic("locktable: the command has no digest")
 	}

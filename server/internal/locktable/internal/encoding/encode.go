@@ -55,8 +55,11 @@ func (e *Encoder) Claims(claims []lockcmd.Claim) {
 	}
 }
 
-// encodedPermits takes the place of the mode in a claim for permits, whose mode is always IX.
-const encodedPermits = 0x40
+// These take the place of the mode in a claim for permits, whose mode is always IX.
+const (
+	encodedPermits  = 0x40
+	encodedNumbered = 0x41
+)
 
 func (e *Encoder) Claim(c lockcmd.Claim) {
 	e.Text(c.Name)
@@ -64,7 +67,11 @@ func (e *Encoder) Claim(c lockcmd.Claim) {
 		e.Uint(uint64(c.Mode))
 		return
 	}
-	e.Uint(encodedPermits)
+	if e.Extension(encodedNumbered, c.Numbered) {
+		e.Text(string(c.Slots))
+	} else {
+		e.Uint(encodedPermits)
+	}
 	e.Uint(uint64(c.Permits))
 	e.Uint(uint64(c.Take))
 }
@@ -76,6 +83,12 @@ func (e *Encoder) GrantIDs(tag ExtensionTag, ids []lockcmd.GrantID) {
 	e.Uint(uint64(len(ids)))
 	for _, id := range ids {
 		e.Int(int64(id))
+	}
+}
+
+func (e *Encoder) Numbers(tag ExtensionTag, numbers []uint32) {
+	if e.Extension(tag, len(numbers) > 0) {
+		EncodeList(e, numbers, func(e *Encoder, n uint32) { e.Uint(uint64(n)) })
 	}
 }
 

@@ -63,6 +63,9 @@ const (
 	ExtGraceCause
 	ExtTerm
 	ExtRenewedIn
+	ExtRequired
+	ExtSlotLimits
+	ExtResize
 
 	FirstUnknownTag
 )

@@ -12,6 +12,11 @@ func (e *Encoder) Document(doc policy.Document) {
 	if e.Extension(ExtLockPolicies, len(doc.Locks) > 0) {
 		EncodeList(e, doc.Locks, (*Encoder).lockPolicy)
 	}
+	if e.Extension(ExtResize, doc.Resizes()) {
+		for _, l := range doc.Locks {
+			e.Uint(uint64(l.Resize))
+		}
+	}
 }
 
 func (d *Decoder) Document() (doc policy.Document) {
@@ -22,6 +27,12 @@ func (d *Decoder) Document() (doc policy.Document) {
 	})
 	if d.Extension(ExtLockPolicies) {
 		doc.Locks = DecodeList(d, (*Decoder).lockPolicy)
+	}
+	if d.Extension(ExtResize) {
+		for i := range doc.Locks {
+			doc.Locks[i].Resize = uint32(d.Uint())
+		}
+		d.FailIf(!doc.Resizes())
 	}
 	return doc
 }

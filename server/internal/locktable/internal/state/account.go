@@ -81,6 +81,7 @@ const (
 	waiterSize       = 768
 	queueEntrySize   = 512 // for each name and ancestor of a waiter
 	semaphoreSize    = 512 // in addition, for each claim for permits
+	SlotSize         = 16  // in addition, for each slot that a numbered claim takes or prefers
 	cycleStepSize    = 80
 	parentSize       = 8
 	ResultSize       = 128
@@ -129,6 +130,23 @@ func ClaimBytes(expanded []lockcmd.Claim) (n int64) {
 	return n
 }
 
+// NumberedBytes returns the size of the slots that a grant of the claims would hold.
+func NumberedBytes(named []lockcmd.Claim) (n int64) {
+	for i := range named {
+		if named[i].Numbered {
+			n += SlotSize * int64(named[i].Take)
+		}
+	}
+	return n
+}
+
+func countSlots(claims []lockcmd.Claim) (n int) {
+	for i := range claims {
+		n += claims[i].Slots.Len()
+	}
+	return n
+}
+
 // Bytes is valid while the request is queued.
 func (r *Request) Bytes() int64 {
 	n := waiterSize + len(r.OwnerKey) + len(r.Metadata) + parentSize*len(r.Parents) + DeclarationBytes(r.Declaration, r.NS.State)
@@ -141,7 +159,7 @@ func (r *Request) Bytes() int64 {
 			n += semaphoreSize
 		}
 	}
-	return int64(n) + NoticeBytes(r.Inherited.Notice)
+	return int64(n+SlotSize*countSlots(r.Named)) + NumberedBytes(r.Named) + NoticeBytes(r.Inherited.Notice)
 }
 
 func (entry *DedupEntry) Bytes() int64 {
@@ -149,7 +167,7 @@ func (entry *DedupEntry) Bytes() int64 {
 }
 
 func (ts *Tombstone) Bytes() int64 {
-	return tombstoneSize + ClaimBytes(ts.Claims) + DelayedClaimSize*int64(len(ts.Claims))
+	return tombstoneSize + ClaimBytes(ts.Claims) + DelayedClaimSize*int64(len(ts.Claims)) + SlotSize*int64(countSlots(ts.Claims))
 }
 
 func (k NonceKey) Bytes() int64 {

@@ -145,6 +145,9 @@ func (r *Request) Decode(d *encoding.Decoder) lockcmd.SessionID {
 	}
 	r.Inherited = decodeDeadline(d)
 	r.Cause = d.Cause()
+	r.Required = d.GrantIDs(encoding.ExtRequired)
+	r.SlotLimits = d.Numbers(encoding.ExtSlotLimits)
+	d.FailIf(r.SlotLimits != nil && len(r.SlotLimits) != len(r.Named))
 	return sessionID
 }
 

@@ -150,6 +150,8 @@ func (r *Request) Encode(to []byte) []byte {
 	}
 	encodeDeadline(&e, r.Inherited)
 	e.Cause(r.Cause)
+	e.GrantIDs(encoding.ExtRequired, r.Required)
+	e.Numbers(encoding.ExtSlotLimits, r.SlotLimits)
 	return e.Encoder
 }
 

@@ -225,12 +225,16 @@ type Request struct {
 	Overtakers     []lockcmd.Index // arrivals of the distinct requests that overtook it
 	Groups         []string        // of the sender, for checking the request against a new policy; never modified
 
+	Required []lockcmd.GrantID // the request fails if one of these parents ends; ascending (HF-5.6)
+	// SlotLimits has the permits that the command named for each of Named, or 0. It is nil unless a claim is numbered.
+	SlotLimits []uint32
+
 	Inherited OperatorDeadline // on arrival, because the request keeps its place if those grants end (HF-28.12)
 
 	AbortOutcome lockcmd.Outcome // set by abortWait, along with the next two fields
 	Ended        lockcmd.EndReason
 	Detail       string
-	Cause        *lockcmd.Cause // set if AbortOutcome is Suspended
+	Cause        *lockcmd.Cause // set if AbortOutcome is Suspended, or if the request has failed (HF-4.15)
 
 	// Derived. The owner, grant, entries and label are valid only while the request is queued.
 	NS           *Namespace

@@ -95,6 +95,7 @@ func (st *State) AttachGrant(g *Grant, named, expanded []lockcmd.Claim, locks []
 	for i, c := range expanded {
 		claimed := lockcmd.None
 		if len(named) > 0 && named[0].Name == c.Name {
+			c.Numbered, c.Slots = named[0].Numbered, named[0].Slots
 			claimed, named = named[0].Mode, named[1:]
 		}
 		l := locks[i]
@@ -105,7 +106,7 @@ func (st *State) AttachGrant(g *Grant, named, expanded []lockcmd.Claim, locks []
 		h.grant, h.Named = GrantRef(g.Slot), claimed
 		st.addHold(n, h, g.Owner, l, c.Mode)
 		if c.TakesPermits() {
-			l.ensureSemaphore(c.Permits).addHolder(g, c.Take)
+			l.ensureSemaphore(c.Permits).addHolder(g, c)
 		}
 		if g.HoldsByName != nil {
 			g.HoldsByName[l.Name] = n
@@ -157,6 +158,12 @@ func (g *Grant) SetDetail(detail string) {
 		g.Session().Tenant.ChargeBytes(int64(len(detail) - len(g.Detail)))
 		g.MutableExtras().Detail = detail
 	}
+}
+
+// SetMetadata stores a copy of new metadata.
+func (g *Grant) SetMetadata(metadata string) {
+	g.Session().Tenant.ChargeBytes(int64(len(metadata) - len(g.Metadata)))
+	g.MutableExtras().Metadata = strings.Clone(metadata)
 }
 
 // FreeIfUnreferenced frees an ended grant once no deduplication entry refers to it.

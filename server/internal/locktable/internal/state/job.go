@@ -59,10 +59,11 @@ type Need struct {
 
 // Resource sums the allocations of all jobs on one name.
 type Resource struct {
-	Modes ModeCounts
-	Taken int64
-	Needs map[*Job]*Need
-	Index int // in the current safety summary, if the resource is shared
+	Modes  ModeCounts
+	Taken  int64
+	Needs  map[*Job]*Need
+	Resize uint32 // the policy's; see Need.Size
+	Index  int    // in the current safety summary, if the resource is shared
 }
 
 // Membership counts an owner's grants and requests in the only job that it is part of (HF-29.5).
@@ -95,7 +96,7 @@ func (s *Session) EnsureJob(d *lockcmd.Declaration) *Job {
 	for i, c := range claims {
 		res := ds.Resources[c.Name]
 		if res == nil {
-			res = &Resource{Needs: map[*Job]*Need{}}
+			res = &Resource{Needs: map[*Job]*Need{}, Resize: ds.State.Admission.Policy.Resize(s.Namespace, c.Name)}
 			ds.Resources[c.Name] = res
 		}
 		j.Needs[i], res.Needs[j] = Need{Claim: c, Resource: res}, &j.Needs[i]

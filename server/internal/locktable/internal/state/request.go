@@ -27,7 +27,7 @@ func (r *Request) InitNamedClaims(named []lockcmd.Claim) {
 	for i := range r.Entries {
 		if name := r.Entries[i].Lock.Name; len(named) > 0 && named[0].Name == name {
 			c := named[0]
-			c.Name = name
+			c.Name, c.Slots = name, c.Slots.Clone()
 			r.Named, named = append(r.Named, c), named[1:]
 		}
 	}

@@ -26,13 +26,16 @@ import (
 type Semaphore struct {
 	Permits uint32
 	// Taken is the sum of holders and tombstones. It exceeds permits only if a recovery has left
-	// tombstones for waiters (HF-23.2).
+	// tombstones for waiters (HF-23.2), or if the semaphore has shrunk (HF-27.11).
 	Taken      int64
 	Imposed    int64                              // the part of taken that belongs to imposed tombstones
 	Holders    btree.Map[lockcmd.GrantID, uint32] // includes ending grants
 	Tombstones btree.Map[lockcmd.GrantID, uint32]
 	Queue      *btree.BTreeG[*QueueEntry] // the lock's entries that take permits
 	Waiters    int                        // the length of queue, plus the suspended entries that want permits
+
+	Slots   SlotSet
+	slotsOf map[lockcmd.GrantID]lockcmd.Slots // of the holders with a numbered claim
 }
 
 // ensureSemaphore returns the lock's semaphore, and creates it with the given size if necessary.
@@ -57,9 +60,16 @@ func (l *Lock) RemoveUnusedSemaphore() bool {
 }
 
 // addHolder records the permits of a grant. The next waiter may fit into the rest.
-func (s *Semaphore) addHolder(g *Grant, take uint32) {
-	s.Holders.Set(g.ID, take)
-	s.Taken += int64(take)
+func (s *Semaphore) addHolder(g *Grant, c lockcmd.Claim) {
+	s.Holders.Set(g.ID, c.Take)
+	s.Taken += int64(c.Take)
+	if c.Numbered {
+		if s.slotsOf == nil {
+			s.slotsOf = map[lockcmd.GrantID]lockcmd.Slots{}
+		}
+		s.slotsOf[g.ID] = c.Slots
+		s.countSlots(g, c.Slots, +1)
+	}
 	s.wakeFirst()
 }
 
@@ -68,18 +78,28 @@ func (s *Semaphore) RemoveHolder(g *Grant) {
 	if take, ok := s.Holders.Delete(g.ID); ok {
 		g.Session().Tenant.ChargeBytes(-semaphoreSize)
 		s.Taken -= int64(take)
+		s.countSlots(g, s.slotsOf[g.ID], -1)
+		delete(s.slotsOf, g.ID)
 		s.wakeFirst()
 	}
 }
 
-func (s *Semaphore) addTombstone(id lockcmd.GrantID, take uint32) {
-	s.Tombstones.Set(id, take)
-	s.Taken += int64(take)
+func (s *Semaphore) countSlots(g *Grant, slots lockcmd.Slots, n int32) {
+	g.State().Meter.Add(LookupSteps * slots.Len())
+	g.Session().Tenant.ChargeBytes(int64(n) * SlotSize * int64(slots.Len()))
+	s.Slots.count(slots, n)
 }
 
-func (s *Semaphore) removeTombstone(id lockcmd.GrantID) {
-	take, _ := s.Tombstones.Delete(id)
-	s.Taken -= int64(take)
+func (s *Semaphore) addTombstone(id lockcmd.GrantID, c lockcmd.Claim) {
+	s.Tombstones.Set(id, c.Take)
+	s.Taken += int64(c.Take)
+	s.Slots.count(c.Slots, +1)
+}
+
+func (s *Semaphore) removeTombstone(id lockcmd.GrantID, c lockcmd.Claim) {
+	s.Tombstones.Delete(id)
+	s.Taken -= int64(c.Take)
+	s.Slots.count(c.Slots, -1)
 	s.wakeFirst()
 }
 
@@ -123,6 +143,7 @@ func (l *Lock) ClaimOf(g *Grant, mode lockcmd.Mode) lockcmd.Claim {
 func (s *Semaphore) describe(g *Grant, c *lockcmd.Claim) {
 	if take, ok := s.Holders.Get(g.ID); ok {
 		c.Permits, c.Take = s.Permits, take
+		c.Slots, c.Numbered = s.slotsOf[g.ID]
 	}
 }
 

@@ -99,6 +99,7 @@ func (st *State) InstallPolicy(p *policy.Policy, record *StoredPolicy) {
 	st.Admission.Policy, st.Admission.Revision = p, record.Revision
 	st.CachedAccess = SenderAccess{}
 	st.updateQuotas()
+	st.resizeResources()
 }
 
 // SenderAccess caches the access of the last sender, because a batch consists of runs of commands

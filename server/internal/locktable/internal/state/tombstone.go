@@ -14,7 +14,7 @@ import (
 func (st *State) AttachTombstone(ts *Tombstone) {
 	st.Tombstones[ts.Grant] = ts
 	st.ChargeTombstone(ts, +1)
-	st.Meter.Add(EntitySteps + HoldSteps*len(ts.Claims))
+	st.Meter.Add(EntitySteps + HoldSteps*len(ts.Claims) + LookupSteps*countSlots(ts.Claims))
 	ts.NS = st.EnsureNamespace(ts.Namespace)
 	ts.NS.Tombstones.Set(ts.Grant, ts)
 	for _, c := range ts.Claims {
@@ -25,7 +25,7 @@ func (st *State) AttachTombstone(ts *Tombstone) {
 		}
 		l.Tombstones.Set(ts.Grant, ts)
 		if c.TakesPermits() {
-			l.ensureSemaphore(c.Permits).addTombstone(ts.Grant, c.Take)
+			l.ensureSemaphore(c.Permits).addTombstone(ts.Grant, c)
 		}
 		l.countTombstone(ts, c, +1)
 	}
@@ -39,7 +39,7 @@ func (st *State) DropTombstone(ts *Tombstone) {
 	delete(st.Tombstones, ts.Grant)
 	ts.NS.Tombstones.Delete(ts.Grant)
 	st.ChargeTombstone(ts, -1)
-	st.Meter.Add(EntitySteps + HoldSteps*len(ts.Claims))
+	st.Meter.Add(EntitySteps + HoldSteps*len(ts.Claims) + LookupSteps*countSlots(ts.Claims))
 	for _, c := range ts.Claims {
 		l := ts.NS.Find(c.Name)
 		l.Tombstones.Delete(ts.Grant)
@@ -47,7 +47,7 @@ func (st *State) DropTombstone(ts *Tombstone) {
 			l.Tombstones = nil
 		}
 		if c.TakesPermits() {
-			l.Semaphore.removeTombstone(ts.Grant)
+			l.Semaphore.removeTombstone(ts.Grant, c)
 		}
 		l.countTombstone(ts, c, -1)
 		l.wake(c.Mode)

@@ -63,7 +63,7 @@ func NewFixtureWithLocks(sessions, locks int) *Fixture {
 
 func (f *Fixture) Send(commands []lockcmd.Command) lockcmd.Effects {
 	f.LastIndex++
-	return f.Apply(lockcmd.Batch{Index: f.LastIndex, Stamp: lockcmd.Millis(f.LastIndex), Version: 1, Commands: commands})
+	return f.Apply(lockcmd.Batch{Index: f.LastIndex, Stamp: lockcmd.Millis(f.LastIndex), Version: f.SemanticsVersion(), Commands: commands})
 }
 
 // Caller assigns a session's next request ID and acknowledges all but the n previous ones.

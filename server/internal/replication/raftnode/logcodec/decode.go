@@ -138,6 +138,8 @@ func (d *Decoder) command(command *logv1.Command) lockcmd.Command {
 			Lease:        m.LeaseMs,
 			MinHold:      m.MinHoldMs,
 			ShortenAfter: m.ShortenAfter,
+			SetMetadata:  m.SetMetadata,
+			Metadata:     d.str(m.Metadata),
 		}
 	case *logv1.Command_Cancel:
 		m := c.Cancel
@@ -293,7 +295,9 @@ func (d *Decoder) claims(claims []*logv1.Claim) []lockcmd.Claim {
 	}
 	start := len(d.claimBuf)
 	for _, c := range claims {
-		d.claimBuf = append(d.claimBuf, lockcmd.Claim{Name: d.str(c.Name), Mode: d.mode(c.Mode), Permits: c.Permits, Take: c.Take})
+		d.claimBuf = append(d.claimBuf, lockcmd.Claim{
+			Name: d.str(c.Name), Mode: d.mode(c.Mode), Permits: c.Permits, Take: c.Take, Numbered: c.Numbered, Slots: lockcmd.Slots(c.Slots),
+		})
 	}
 	return slices.Clip(d.claimBuf[start:])
 }

@@ -125,6 +125,8 @@ func (e *encoder) command(m *logv1.Command, command lockcmd.Command) {
 			LeaseMs:      c.Lease,
 			MinHoldMs:    c.MinHold,
 			ShortenAfter: c.ShortenAfter,
+			SetMetadata:  c.SetMetadata,
+			Metadata:     e.str(c.Metadata),
 		}}
 	case *lockcmd.Cancel:
 		m.Command = &logv1.Command_Cancel{Cancel: &logv1.Cancel{
@@ -244,7 +246,10 @@ func (e *encoder) declaration(d *lockcmd.Declaration) *logv1.Declaration {
 func (e *encoder) claims(claims []lockcmd.Claim) []*logv1.Claim {
 	out := make([]*logv1.Claim, len(claims))
 	for i, c := range claims {
-		out[i] = &logv1.Claim{Name: e.str(c.Name), Mode: uint32(c.Mode), Permits: c.Permits, Take: c.Take}
+		out[i] = &logv1.Claim{Name: e.str(c.Name), Mode: uint32(c.Mode), Permits: c.Permits, Take: c.Take, Numbered: c.Numbered}
+		if c.Slots != "" {
+			out[i].Slots = []byte(c.Slots)
+		}
 	}
 	return out
 }

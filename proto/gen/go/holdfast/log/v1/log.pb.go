@@ -805,7 +805,11 @@ type Claim struct {
 	// Total number of permits of a semaphore; 0 for a lock, or to use the policy's number.
 	Permits uint32 `protobuf:"varint,3,opt,name=permits,proto3" json:"permits,omitempty"`
 	// Number of permits to take; 0 for a lock.
-	Take          uint32 `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
+	Take uint32 `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
+	// Whether the permits are numbered (HF-27.10).
+	Numbered bool `protobuf:"varint,5,opt,name=numbered,proto3" json:"numbered,omitempty"`
+	// Preferred slots, as four little-endian bytes each.
+	Slots         []byte `protobuf:"bytes,6,opt,name=slots,proto3" json:"slots,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -866,6 +870,20 @@ func (x *Claim) GetTake() uint32 {
 		return x.Take
 	}
 	return 0
+}
+
+func (x *Claim) GetNumbered() bool {
+	if x != nil {
+		return x.Numbered
+	}
+	return false
+}
+
+func (x *Claim) GetSlots() []byte {
+	if x != nil {
+		return x.Slots
+	}
+	return nil
 }
 
 // OpenSession opens a session.
@@ -1577,7 +1595,11 @@ type Renew struct {
 	// New minimum hold in milliseconds from now; 0 keeps the current one.
 	MinHoldMs int64 `protobuf:"varint,7,opt,name=min_hold_ms,json=minHoldMs,proto3" json:"min_hold_ms,omitempty"`
 	// If not 0, shortens the lease instead, provided that its latest renewal was in this entry.
-	ShortenAfter  uint64 `protobuf:"varint,8,opt,name=shorten_after,json=shortenAfter,proto3" json:"shorten_after,omitempty"`
+	ShortenAfter uint64 `protobuf:"varint,8,opt,name=shorten_after,json=shortenAfter,proto3" json:"shorten_after,omitempty"`
+	// Whether `metadata` replaces that of the grant (HF-5.7).
+	SetMetadata bool `protobuf:"varint,9,opt,name=set_metadata,json=setMetadata,proto3" json:"set_metadata,omitempty"`
+	// New metadata.
+	Metadata      string `protobuf:"bytes,10,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1666,6 +1688,20 @@ func (x *Renew) GetShortenAfter() uint64 {
 		return x.ShortenAfter
 	}
 	return 0
+}
+
+func (x *Renew) GetSetMetadata() bool {
+	if x != nil {
+		return x.SetMetadata
+	}
+	return false
+}
+
+func (x *Renew) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
 }
 
 // Cancel ends a wait, identified by session and request ID or by the nonce of a sessionless
@@ -3539,12 +3575,14 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\vsession_key\x18\x02 \x01(\x04R\n" +
 	"sessionKey\x12\x1f\n" +
 	"\vtoken_floor\x18\x03 \x01(\x04R\n" +
-	"tokenFloor\"]\n" +
+	"tokenFloor\"\x8f\x01\n" +
 	"\x05Claim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x18\n" +
 	"\apermits\x18\x03 \x01(\rR\apermits\x12\x12\n" +
-	"\x04take\x18\x04 \x01(\rR\x04take\"t\n" +
+	"\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n" +
+	"\bnumbered\x18\x05 \x01(\bR\bnumbered\x12\x14\n" +
+	"\x05slots\x18\x06 \x01(\fR\x05slots\"t\n" +
 	"\vOpenSession\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x03R\x05ttlMs\x12\x1a\n" +
@@ -3610,7 +3648,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\rrelease_owner\x18\t \x01(\bR\freleaseOwner\x123\n" +
 	"\aparents\x18\n" +
 	" \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\x12\x1c\n" +
-	"\tnamespace\x18\v \x01(\tR\tnamespace\"\xf4\x01\n" +
+	"\tnamespace\x18\v \x01(\tR\tnamespace\"\xb3\x02\n" +
 	"\x05Renew\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3621,7 +3659,10 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_ms\x18\x06 \x01(\x03R\aleaseMs\x12\x1e\n" +
 	"\vmin_hold_ms\x18\a \x01(\x03R\tminHoldMs\x12#\n" +
-	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\"\x89\x01\n" +
+	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\x12!\n" +
+	"\fset_metadata\x18\t \x01(\bR\vsetMetadata\x12\x1a\n" +
+	"\bmetadata\x18\n" +
+	" \x01(\tR\bmetadata\"\x89\x01\n" +
 	"\x06Cancel\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
