@@ -192,8 +192,9 @@ public final class AcquireOptions {
    * Enters a held lock, for a task that works under it on another thread (HF-11.5).
    *
    * <p>The acquire does not wait for the parent, for handles that the parent's owner acquired before it, or for their
-   * parents. It waits for everyone else, including other children of the same parent. Released and lost handles are
-   * ignored. If a parent covers the whole request, the child inherits its token and is lost with it.
+   * parents. It waits for everyone else, including other children of the same parent. Released handles are ignored.
+   * If a parent is lost before the grant, the acquire throws {@link dev.holdfast.errors.LostException}. If a parent
+   * covers the whole request, the child inherits its token and is lost with it.
    *
    * <p>The child does not enclose the thread's later acquires. To nest further, pass its handle to this method, or
    * its {@link Handle#owner} to {@link #owner(Owner)}.

@@ -23,6 +23,11 @@ public interface Handle extends AutoCloseable {
   /** {@return the names and modes that are held} */
   List<Claim> claims();
 
+  /** {@return the slots of the first numbered claim, from 0 and in ascending order, or an empty list (HF-27.10)} */
+  default List<Integer> slots() {
+    return claims().stream().filter(Claim::numbered).findFirst().map(Claim::slots).orElse(List.of());
+  }
+
   /**
    * Returns the fencing token. Send it with every access so that the protected resource can reject stale holders
    * (see {@link dev.holdfast.fence}). A new token is greater than all earlier ones in the namespace, and an upgrade

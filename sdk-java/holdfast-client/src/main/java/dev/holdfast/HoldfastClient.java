@@ -6,6 +6,7 @@ import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -35,6 +36,9 @@ public interface HoldfastClient extends AutoCloseable {
    * Like {@link #lock}, but its acquires enter the overlapping locks that the calling thread has acquired (HF-11.5).
    * Each is still a new owner, so asynchronous acquires exclude each other. Any code that runs on the holder's thread
    * can enter, including tasks that a {@code ForkJoinPool} runs during {@code join}.
+   *
+   * <p>If such a lock was lost and its handle is still open, the acquire throws
+   * {@link dev.holdfast.errors.LostException}.
    *
    * @param name 1 to 32 slash-separated segments, such as {@code orders/42}
    * @return the lock
@@ -67,6 +71,58 @@ public interface HoldfastClient extends AutoCloseable {
   Lockable semaphore(String name, int permits, int take);
 
   /**
+   * Like {@link #semaphore(String, int)}, but {@link Handle#slots} says which of the permits is held (HF-27.10).
+   *
+   * @param name the name of the semaphore
+   * @param permits the total number of permits, from 1 to 1,000,000, or {@link #POLICY_PERMITS}
+   * @return the lock
+   */
+  default Lockable numberedSemaphore(String name, int permits) {
+    return numberedSemaphore(name, permits, 1, List.of());
+  }
+
+  /**
+   * Like {@link #numberedSemaphore(String, int)}, but takes several permits at once. It gets its preferred slots that
+   * are free, and then the lowest free ones. A preference never causes a wait.
+   *
+   * @param name the name of the semaphore
+   * @param permits the total number of permits, from 1 to 1,000,000, or {@link #POLICY_PERMITS}
+   * @param take the number of permits to take, from 1 to 64
+   * @param preferSlots up to 64 slots, best first
+   * @return the lock
+   */
+  Lockable numberedSemaphore(String name, int permits, int take, List<Integer> preferSlots);
+
+  /**
+   * Returns a pool, without acquiring an item. All users of the name must list the same items in the same order.
+   *
+   * @param name the name of the pool's semaphore
+   * @param items 1 to 1,000,000 items, none of them null; the list is copied
+   * @param <T> the item type
+   * @return the pool
+   */
+  <T> Pool<T> pool(String name, List<? extends T> items);
+
+  /**
+   * Returns a partition group, without joining it. Its members are shown with their host and process ID.
+   *
+   * @param name the name below which the group keeps its locks
+   * @param partitions the number of partitions, from 1 to 4,096, on which all members must agree
+   * @return the group
+   */
+  Group group(String name, int partitions);
+
+  /**
+   * Like {@link #group(String, int)}, with the text that is shown as the owner of a member's partitions.
+   *
+   * @param name the name below which the group keeps its locks
+   * @param partitions the number of partitions, from 1 to 4,096, on which all members must agree
+   * @param member at most 4 KiB
+   * @return the group
+   */
+  Group group(String name, int partitions, String member);
+
+  /**
    * Declares that one run of a job holds at most the given locks, without calling the server (HF-11.28).
    *
    * <p>The job can acquire them one at a time, in any order. The server defers a request while granting it could lead
@@ -97,8 +153,8 @@ public interface HoldfastClient extends AutoCloseable {
   /**
    * Returns a {@link ReadWriteLock} view of a name. See {@link LockView}.
    *
-   * <p>The view does not support downgrading: a thread that takes the read lock while it holds the write lock
-   * excludes other readers until it has unlocked both. Use {@link Handle#downgrade} instead.
+   * <p>It downgrades as a {@code ReentrantReadWriteLock} does: if a thread takes the read lock and then unlocks the
+   * write lock, other readers can enter, and writers cannot.
    *
    * @param name the name
    * @return the view
@@ -180,6 +236,32 @@ public interface HoldfastClient extends AutoCloseable {
    * @return the remaining re-entry depth, which is 0 once the lock is released
    */
   int releaseDetached(String ref);
+
+  /**
+   * Works under a grant that another process has acquired, such as an earlier step of a pipeline. Use the handle in a
+   * try-with-resources statement. The client renews the grant while the handle is open, and never releases it
+   * (HF-11.47).
+   *
+   * <p>The handle encloses the calling thread's acquires, and can be {@linkplain AcquireOptions#parent(Handle)
+   * entered}, like any other. It cannot change the grant's claims. Only a renewal detects a revocation, so
+   * {@link Handle#close} renews once more, and throws if the grant has ended or can no longer be proven to be held.
+   *
+   * @param ref the grant reference, as {@code holdfast acquire} prints it
+   * @return the handle
+   * @throws dev.holdfast.errors.LostException if the grant has ended
+   */
+  Handle under(String ref);
+
+  /**
+   * Asynchronous version of {@link #under}, which renews the grant until the stage that {@code work} returns has
+   * completed. See {@link Lockable#withLockAsync}.
+   *
+   * @param ref the grant reference
+   * @param work the task, which is not called if the grant has ended
+   * @param <T> the result type
+   * @return a future for the task's result, which fails with {@link dev.holdfast.errors.LostException} after a loss
+   */
+  <T> CompletableFuture<T> underAsync(String ref, Function<? super Handle, ? extends CompletionStage<T>> work);
 
   /**
    * Returns the election with the given name, without campaigning.
@@ -304,7 +386,7 @@ public interface HoldfastClient extends AutoCloseable {
    *
    * <p>Meanwhile, the session is renewed. New and waiting acquires fail with {@code CLOSED}, unless they are made under
    * a held lock. The call does not wait for the locks of the calling thread or of threads that have ended, and an
-   * interrupt ends the wait.
+   * interrupt ends the wait. The tasks of groups and of {@link Election#lead} are interrupted first.
    *
    * <p>Handles that remain are lost with {@link LostReason#CLOSED}, and a warning names them. Their work may still be
    * running, so their locks are not released, but expire with the session. Further calls wait for the first to finish.

@@ -14,6 +14,8 @@ import java.util.concurrent.locks.Lock;
  * {@code ForkJoinPool} runs during {@code join}. A view enters the handle of a plain acquire only if it is a view of a
  * {@linkplain HoldfastClient#reentrantLock reentrant lock}.
  *
+ * <p>A thread that holds an exclusive and a shared view of a name downgrades the lock by unlocking the exclusive one.
+ *
  * <p>A timed {@code tryLock} waits at most 24 hours. If the cluster does not respond, it throws
  * {@link dev.holdfast.errors.UnavailableException} one call timeout after its own timeout. Both forms of
  * {@code tryLock} also throw it, instead of returning false, if the request is suspended (HF-4.14).

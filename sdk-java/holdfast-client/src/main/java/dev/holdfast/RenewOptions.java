@@ -6,14 +6,16 @@ import java.util.Optional;
 
 /** Options for a renewal (HF-11.26). Immutable and thread-safe; each setter returns a copy. */
 public final class RenewOptions {
-  private static final RenewOptions DEFAULTS = new RenewOptions(null, null);
+  private static final RenewOptions DEFAULTS = new RenewOptions(null, null, null);
 
   private final Duration lease;
   private final Duration minHold;
+  private final String metadata;
 
-  private RenewOptions(Duration lease, Duration minHold) {
+  private RenewOptions(Duration lease, Duration minHold, String metadata) {
     this.lease = lease;
     this.minHold = minHold;
+    this.metadata = metadata;
   }
 
   /** {@return the default options} */
@@ -28,7 +30,7 @@ public final class RenewOptions {
    * @return a copy with the option set
    */
   public RenewOptions lease(Duration lease) {
-    return new RenewOptions(Objects.requireNonNull(lease, "lease"), minHold);
+    return new RenewOptions(Objects.requireNonNull(lease, "lease"), minHold, metadata);
   }
 
   /**
@@ -38,7 +40,17 @@ public final class RenewOptions {
    * @return a copy with the option set
    */
   public RenewOptions minHold(Duration minHold) {
-    return new RenewOptions(lease, Objects.requireNonNull(minHold, "minHold"));
+    return new RenewOptions(lease, Objects.requireNonNull(minHold, "minHold"), metadata);
+  }
+
+  /**
+   * Replaces the grant's metadata (HF-5.7).
+   *
+   * @param metadata at most 4 KiB (default: unchanged)
+   * @return a copy with the option set
+   */
+  public RenewOptions metadata(String metadata) {
+    return new RenewOptions(lease, minHold, Objects.requireNonNull(metadata, "metadata"));
   }
 
   /** {@return the new lease duration, if set} */
@@ -49,5 +61,10 @@ public final class RenewOptions {
   /** {@return the new minimum hold, if set} */
   public Optional<Duration> minHold() {
     return Optional.ofNullable(minHold);
+  }
+
+  /** {@return the new metadata, if set} */
+  public Optional<String> metadata() {
+    return Optional.ofNullable(metadata);
   }
 }

@@ -12,11 +12,13 @@ import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
+import java.util.Random;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReadWriteLock;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -128,6 +130,75 @@ class LockViewTest {
     rw.readLock().lock(); // a writer may read
     rw.readLock().unlock();
     rw.writeLock().unlock();
+  }
+
+  /** Reports whether another thread can take the lock. */
+  private static boolean admits(Lock lock) throws Exception {
+    return BlockingTest.spawn(() -> {
+      boolean locked = lock.tryLock();
+      if (locked) {
+        lock.unlock();
+      }
+      return locked;
+    }).get(20, TimeUnit.SECONDS);
+  }
+
+  @Test
+  void downgradesAsTheJdkDoes() throws Exception {
+    Random random = new Random(1);
+    ReadWriteLock rw = client.readWriteLock(name());
+    ReentrantReadWriteLock jdk = new ReentrantReadWriteLock();
+    int downgrades = 0;
+    for (int step = 0; step < 80 || jdk.getWriteHoldCount() + jdk.getReadHoldCount() > 0; step++) {
+      boolean write = random.nextBoolean();
+      int holds = write ? jdk.getWriteHoldCount() : jdk.getReadHoldCount();
+      Lock expected = write ? jdk.writeLock() : jdk.readLock();
+      Lock actual = write ? rw.writeLock() : rw.readLock();
+      if (holds > 0 && (holds == 2 || step >= 80 || random.nextBoolean())) {
+        expected.unlock();
+        actual.unlock();
+        downgrades += write && holds == 1 && jdk.getReadHoldCount() > 0 ? 1 : 0;
+      } else if (step < 80 && expected.tryLock()) { // the JDK refuses an upgrade
+        actual.lock();
+      }
+      assertEquals(admits(jdk.readLock()), admits(rw.readLock()), "another reader after step " + step);
+      assertEquals(admits(jdk.writeLock()), admits(rw.writeLock()), "another writer after step " + step);
+    }
+    assertTrue(downgrades > 1, "downgrades: " + downgrades);
+  }
+
+  @Test
+  void downgradeWakesReadersDespiteAnInterrupt() throws Exception {
+    String name = name();
+    ReadWriteLock rw = client.readWriteLock(name);
+    rw.writeLock().lock();
+    FutureTask<Handle> reader = BlockingTest.spawn(() -> client.lock(name).shared().acquire());
+    eventually("the reader waits", () -> client.getLock(name).waitersTotal() == 1);
+    rw.readLock().lock();
+    rw.readLock().lock();
+    Thread.currentThread().interrupt();
+    rw.writeLock().unlock();
+    assertTrue(Thread.interrupted());
+    reader.get(20, TimeUnit.SECONDS).close();
+    rw.readLock().unlock();
+    assertFalse(admits(rw.writeLock()));
+    rw.readLock().unlock();
+    assertTrue(admits(rw.writeLock()));
+  }
+
+  @Test
+  void downgradeSparesAnotherExclusiveHandleOfTheOwner() throws Exception {
+    String name = name();
+    LockView write = client.lock(name).asLock();
+    Lock read = client.lock(name).shared().asLock();
+    write.lock();
+    try (Handle shared = client.lock(name).acquire(AcquireOptions.defaults().owner(write.handle().get().owner()))) {
+      read.lock();
+      write.unlock();
+      assertFalse(admits(read));
+      assertEquals(Mode.EXCLUSIVE, shared.claims().get(0).mode());
+      read.unlock();
+    }
   }
 
   @Test

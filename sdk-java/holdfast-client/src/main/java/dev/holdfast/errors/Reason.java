@@ -22,6 +22,8 @@ public enum Reason {
   DECLARATION_VIOLATED,
   /** The request would wait for a lock that its own caller holds (HF-5.5). */
   SELF_DEADLOCK,
+  /** A parent in another session has ended (HF-5.6). An acquire reports this as {@link #LOST}. */
+  PARENT_LOST,
   /** Events were missed because the reader fell behind. */
   COMPACTED,
   /** The session does not exist. */

@@ -56,7 +56,7 @@ public record LockEvent(
     REVOKED,
     /** A wait ended without a grant. */
     CANCELLED,
-    /** A grant changed its mode. */
+    /** A grant changed its mode or its metadata. */
     CONVERTED,
     /** A deadlock was resolved. */
     DEADLOCK,

@@ -14,6 +14,7 @@ import dev.holdfast.LockView;
 import dev.holdfast.Lockable;
 import dev.holdfast.Mode;
 import dev.holdfast.Owner;
+import dev.holdfast.Pool;
 import dev.holdfast.RenewOptions;
 import dev.holdfast.driver.gen.Acquire;
 import dev.holdfast.driver.gen.Claim;
@@ -25,6 +26,8 @@ import dev.holdfast.driver.gen.Event;
 import dev.holdfast.driver.gen.EventKind;
 import dev.holdfast.driver.gen.Extra;
 import dev.holdfast.driver.gen.Open;
+import dev.holdfast.driver.gen.Proceed;
+import dev.holdfast.driver.gen.Proclaim;
 import dev.holdfast.driver.gen.Release;
 import dev.holdfast.driver.gen.Renew;
 import dev.holdfast.driver.gen.Result;
@@ -44,6 +47,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -69,6 +73,8 @@ final class Commands {
   private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // released by Proceed
   private final Map<List<String>, Declaration> declarations = new ConcurrentHashMap<>(); // by client and job
   private final Map<String, Executor> owningThreads = new ConcurrentHashMap<>(); // by handle
+  private final Map<Long, Works> works = new ConcurrentHashMap<>(); // by command
+  private final Map<List<String>, Pool<String>> pools = new ConcurrentHashMap<>(); // by client and name
   private final Guard guard = new Guard();
 
   Commands(Main driver) {
@@ -86,8 +92,12 @@ final class Commands {
     }
   }
 
-  /** A handle, with the election or view that produced it (otherwise null). */
-  record Held(Opened opened, Handle handle, Election election, LockView view) {}
+  /** A handle, with the election or view that produced it (otherwise null), and its item of a pool. */
+  record Held(Opened opened, Handle handle, Election election, LockView view, String item) {
+    Held(Opened opened, Handle handle, Election election, LockView view) {
+      this(opened, handle, election, view, "");
+    }
+  }
 
   /** An action on a handle. */
   private interface Task {
@@ -112,6 +122,10 @@ final class Commands {
     if (c.hasRun()) {
       steps.put(c.getId(), new CountDownLatch(1));
     }
+    if (c.hasWork()) {
+      works.put(c.getId(), new Works(clients.get(c.getWork().getClient()), c.getWork(), cancels.get(c.getId()),
+          row -> driver.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row))));
+    }
     boolean byThread = opened != null && !opened.async() && (c.hasAcquire() || c.hasRelease());
     if (opened == null || c.getLine().isEmpty() && !byThread) {
       return task -> Main.daemon(task).start();
@@ -129,6 +143,7 @@ final class Commands {
   void unregister(Command c) {
     cancels.remove(c.getId());
     steps.remove(c.getId());
+    works.remove(c.getId());
   }
 
   Result.Builder execute(Command c) throws Exception {
@@ -144,7 +159,7 @@ final class Commands {
           return true;
         });
       }
-      case ACQUIRE -> done.setHandle(Rows.handle(acquire(c, c.getAcquire()).handle));
+      case ACQUIRE -> done.setHandle(Rows.handle(acquire(c, c.getAcquire())));
       case RELEASE -> done = withHandle(c.getRelease().getHandle(), h -> release(h, c.getRelease()));
       case RENEW -> done = withHandle(c.getRenew().getHandle(), h -> renew(h, c.getRenew()));
       case CONVERT -> done = withHandle(c.getConvert().getHandle(), h -> convert(c.getId(), h, c.getConvert()));
@@ -158,7 +173,9 @@ final class Commands {
           cancels.get(c.getId())::thenRun,
           row -> driver.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row)));
       case RUN -> done = run(c.getId(), c.getRun());
-      case PROCEED -> steps.get(c.getProceed().getCommand()).countDown();
+      case WORK -> works.get(c.getId()).run(call -> interruptible(c.getId(), -1, call));
+      case PROCEED -> proceed(c.getProceed());
+      case PROCLAIM -> proclaim(c.getProclaim());
       case FENCE -> guard.check(c.getFence().getResource(), c.getFence().getToken(),
           c.getFence().getRead() ? Access.READ : Access.WRITE);
       case REVOKE -> clients.get(c.getRevoke().getClient()).client.admin()
@@ -173,7 +190,7 @@ final class Commands {
     Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy"));
+            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy", "pool", "group", "under"));
     if (Runtime.version().feature() >= 21) {
       t.addFeatures("virtual-threads");
     }
@@ -232,7 +249,7 @@ final class Commands {
     } catch (Exception e) {
       result = Rows.failure(e);
     }
-    return result.setHandle(Rows.handle(held.handle));
+    return result.setHandle(Rows.handle(held));
   }
 
   private static Lockable lock(HoldfastClient c, List<Claim> claims, boolean reentrant) {
@@ -241,6 +258,9 @@ final class Commands {
   }
 
   private static Lockable lock(HoldfastClient c, Claim claim, boolean reentrant) {
+    if (claim.getNumbered()) {
+      return c.numberedSemaphore(claim.getName(), claim.getPermits(), claim.getTake(), claim.getPreferSlotsList());
+    }
     if (claim.getTake() > 0) {
       return c.semaphore(claim.getName(), claim.getPermits(), claim.getTake());
     }
@@ -304,7 +324,22 @@ final class Commands {
     return held;
   }
 
-  private static Held acquireBlocking(Acquire a, Opened opened, AcquireOptions o) {
+  private Pool<String> pool(Acquire a, Opened opened, AcquireOptions o) {
+    String name = a.getClaims(0).getName();
+    return pools.computeIfAbsent(List.of(a.getClient(), name), key -> opened.client.pool(name, a.getItemsList()))
+        .with(o);
+  }
+
+  private static Held held(Opened opened, Optional<Pool.Item<String>> item) {
+    return item.map(i -> new Held(opened, i.handle(), null, null, i.value()))
+        .orElseThrow(() -> new Rows.CommandException("HELD"));
+  }
+
+  private Held acquireBlocking(Acquire a, Opened opened, AcquireOptions o) {
+    if (a.getItemsCount() > 0) {
+      Pool<String> pool = pool(a, opened, o);
+      return held(opened, a.getTry() ? pool.tryAcquire() : Optional.of(pool.acquire()));
+    }
     if (a.getCampaign()) {
       Election election = opened.client.election(a.getClaims(0).getName(), o);
       return new Held(opened, election.campaign(a.getMetadata()), election, null);
@@ -316,6 +351,11 @@ final class Commands {
   }
 
   private Held acquireAsync(Command c, Acquire a, Opened opened, long deadline, AcquireOptions o) throws Exception {
+    if (a.getItemsCount() > 0) {
+      Pool<String> pool = pool(a, opened, o);
+      return held(opened, a.getTry() ? await(c.getId(), deadline, start(a, pool::tryAcquireAsync))
+          : Optional.of(await(c.getId(), deadline, start(a, pool::acquireAsync))));
+    }
     if (a.getCampaign()) {
       Election election = opened.client.election(a.getClaims(0).getName(), o);
       Handle won = await(c.getId(), deadline, start(a, () -> election.campaignAsync(a.getMetadata())));
@@ -342,8 +382,8 @@ final class Commands {
   }
 
   private static Held acquireByView(Acquire a, Opened opened, AcquireOptions o) throws InterruptedException {
-    if (a.getCampaign()) {
-      throw new Rows.CommandException("UNSUPPORTED"); // views do not support elections
+    if (a.getCampaign() || a.getItemsCount() > 0) {
+      throw new Rows.CommandException("UNSUPPORTED"); // views do not support elections or pools
     }
     LockView view = lock(opened.client, a.getClaimsList(), a.getReentrant()).with(o).asLock();
     if (!a.getTry()) {
@@ -467,6 +507,22 @@ final class Commands {
       result = Rows.failure(e);
     }
     return result.setAttempts(attempts.get());
+  }
+
+  private void proceed(Proceed p) {
+    Optional.ofNullable(works.get(p.getCommand())).ifPresent(work -> work.proceed(p.getFail()));
+    Optional.ofNullable(steps.get(p.getCommand())).ifPresent(CountDownLatch::countDown);
+  }
+
+  private void proclaim(Proclaim p) throws Exception {
+    Held held = handles.get(p.getHandle());
+    Works work = works.get(p.getCommand());
+    Election election = held != null ? held.election : work.election;
+    if ((held != null ? held.opened : work.opened).async()) {
+      election.proclaimAsync(p.getValue()).get();
+    } else {
+      election.proclaim(p.getValue());
+    }
   }
 
   /** After the first grant of the first attempt, reports STEP and waits for Proceed. */

@@ -30,6 +30,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 
 /** Encodes errors, handles and read results as conformance protocol messages. */
 final class Rows {
@@ -87,13 +88,14 @@ final class Rows {
     return Result.newBuilder().setReason(reason).setMessage(String.valueOf(e.getMessage())).setFailure(f);
   }
 
-  static dev.holdfast.driver.gen.Handle handle(Handle h) {
+  static dev.holdfast.driver.gen.Handle handle(Commands.Held entry) {
+    Handle h = entry.handle();
     boolean held = h.isHeld();
     String lost = h.lostReason().map(Object::toString).orElse("");
     var message = dev.holdfast.driver.gen.Handle.newBuilder().setHeld(held).setLost(lost).setToken(h.token())
         .setGrantId(h.grantId()).setSessionId(h.sessionId())
         .setRemainingMs((int) Math.min(Integer.MAX_VALUE, h.remaining().toMillis())).setAtRisk(h.isAtRisk())
-        .setEnded(!lost.isEmpty());
+        .setEnded(!lost.isEmpty()).addAllSlots(h.slots()).setItem(entry.item());
     h.claims().forEach(c -> message.addClaims(dev.holdfast.driver.gen.Claim.newBuilder().setName(c.name())
         .setMode(c.mode().letters()).setPermits(c.permits()).setTake(c.take())));
     h.releaseRequest().ifPresent(r -> message.setReleaseCause(r.cause().name().toLowerCase(Locale.ROOT))
@@ -115,6 +117,12 @@ final class Rows {
       case LOOK_KIND_LEADER -> {
         Election election = c.election(l.getName());
         yield (async ? election.leaderAsync().join() : election.leader()).map(Rows::leader).stream().toList();
+      }
+      case LOOK_KIND_CANDIDATES -> {
+        Election election = c.election(l.getName());
+        List<String> values = async ? election.candidatesAsync().join() : election.candidates();
+        yield IntStream.range(0, values.size())
+            .mapToObj(i -> row("what", "candidate", "value", values.get(i), "position", i + 1)).toList();
       }
       case LOOK_KIND_SESSION -> List.of(row("what", "session", "session", c.sessionId()));
       default -> throw new CommandException("UNSUPPORTED");
@@ -152,7 +160,8 @@ final class Rows {
   }
 
   private static Row leader(Leader l) {
-    return row("what", "leader", "value", l.value(), "token", l.token(), "session", l.sessionId());
+    return row("what", "leader", "value", l.value(), "token", l.token(), "session", l.sessionId(), "vacant",
+        l.vacant());
   }
 
   private static Row event(LockEvent e) {

@@ -4,6 +4,7 @@ import dev.holdfast.AcquireOptions;
 import dev.holdfast.Claim;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
+import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.EndReason;
@@ -11,6 +12,7 @@ import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.DefaultText;
 import dev.holdfast.internal.common.Labels;
 import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.Op;
@@ -81,10 +83,30 @@ public final class AcquireCall implements PendingCall<Hold> {
     if (core.refuses(acquire)) {
       throw ClientCore.closedError();
     }
+    LostException lost = nesting.parentLoss();
+    if (lost != null) {
+      throw Await.withCallerStack(lost);
+    }
     if (!acquire.tryReenter()) {
       acquire.submit();
     }
     return acquire;
+  }
+
+  /** Fails the pending acquires that enter a handle, which has been lost (HF-11.48). */
+  static void abortChildren(ClientCore core, HandleImpl parent) {
+    for (PendingCall<?> call : core.pendingCalls) {
+      if (call instanceof AcquireCall acquire && acquire.nesting.parents().contains(parent)) {
+        acquire.abortIfParentLost();
+      }
+    }
+  }
+
+  void abortIfParentLost() {
+    LostException lost = nesting.parentLoss();
+    if (lost != null && !outcome.isDone()) {
+      abort(lost);
+    }
   }
 
   /** Rejects requests that cannot be sent intact, or that would exclude nobody. The server validates the rest. */
@@ -257,6 +279,8 @@ public final class AcquireCall implements PendingCall<Hold> {
     } else if (reachedWaitLimit(created.error.reason()) && options.waitLimit().isEmpty()) {
       // Only the server's maximum wait has elapsed; the caller set no limit.
       resubmit(created, CompletableFuture.completedFuture(null));
+    } else if (created.error.reason() == Reason.PARENT_LOST) {
+      fail(toLoss(created.error));
     } else if (created.error.reason() == Reason.SELF_DEADLOCK) {
       Details details = created.error.details();
       fail(Reason.SELF_DEADLOCK.exception(details.message(Labels.of(claims) + ": " + details.message())
@@ -266,6 +290,13 @@ public final class AcquireCall implements PendingCall<Hold> {
     } else {
       fail(created.error);
     }
+  }
+
+  /** Converts PARENT_LOST, which concerns a borrowed grant, because the server requires no other parent. */
+  private HoldfastException toLoss(HoldfastException error) {
+    Optional<Hold> parent = nesting.parents().stream().map(handle -> handle.hold).filter(Hold::isBorrowed).findFirst();
+    return new LostException(parent.map(hold -> hold.name).orElse("a parent of " + Labels.of(claims)),
+        parent.map(hold -> hold.token).orElse(0L), ProtoConv.toLostReason(error.ended()), error.getMessage());
   }
 
   /** Returns the handles that the caller works under. */
@@ -405,6 +436,9 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   /** Adds the last known blockers, or the last transport failure, to an error. */
   public static HoldfastException withDiagnostics(Op submitted, HoldfastException error) {
+    if (error instanceof LostException) {
+      return error; // a copy from its details would not say which lock was lost
+    }
     Details details = error.details();
     if (submitted.waiting) {
       String message = details.message();

@@ -72,6 +72,7 @@ final class Acquisition {
     Nesting outer = existing != null ? existing.nesting() : parent == null ? Nesting.NONE : Nesting.under(parent);
     if (!o.isTransferable()) {
       outer = outer.inside(calling.handles.around(claims), existing);
+      outer = lock.reentrant() ? outer.inside(calling.handles.lost(), existing) : outer;
     }
     nesting = lock.reentrant() ? outer.reenter(claims) : outer;
     boolean byThread = blocking && !o.isTransferable() && o.owner().isEmpty();
@@ -191,16 +192,17 @@ final class Acquisition {
     return handle != null ? !handle.isHeld() : call != null && call.outcome().isCompletedExceptionally();
   }
 
-  /** Marks the handle as that of an election. Call it before the acquire starts. */
+  /** Marks the handle as that of an election or a group. Call it before the acquire starts. */
   Acquisition asCampaign() {
     campaign = true;
     return this;
   }
 
   private void start() {
+    nesting.parents().forEach(parent -> parent.entered = true);
     call = AcquireCall.start(core, owner, nesting, claims, options, span.trace(),
         blocking ? Thread.currentThread() : null);
-    core.track(call);
+    core.track(call).abortIfParentLost(); // the loss may have come before the call was registered
     if (run != null) {
       run.add(call);
     }
@@ -214,6 +216,9 @@ final class Acquisition {
     handle.leadership = campaign;
     if (withdrawn) {
       throw Reason.CANCELLED.exception(label);
+    }
+    if (claims.stream().anyMatch(Claim::numbered)) {
+      verifySlots(hold);
     }
     if (thread != null) {
       handle.enclose(calling.handles);
@@ -232,6 +237,19 @@ final class Acquisition {
       core.handleWatcher.watch(tracked, delivery, options, site);
     }
     return tracked;
+  }
+
+  private void verifySlots(Hold hold) {
+    handle.check(); // the response for a grant that has already ended has no slots
+    HoldfastException error = Slots.verify(claims, hold.claims);
+    if (error != null) {
+      throw error;
+    }
+  }
+
+  /** Returns the handle while it is held. */
+  Optional<HandleImpl> held() {
+    return Optional.ofNullable(handle).filter(HandleImpl::isHeld);
   }
 
   /** Cancels the request, and releases a grant that has already arrived. */

@@ -9,8 +9,8 @@ import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 
 /**
- * Implements {@code withLockAsync}. The release depends on the work's own stage, which no timeout on the result can
- * skip or complete early.
+ * Implements {@code withLockAsync} and {@code underAsync}. The release depends on the work's own stage, which no
+ * timeout on the result can skip or complete early.
  */
 final class AsyncBlock {
   private AsyncBlock() {}
@@ -27,7 +27,8 @@ final class AsyncBlock {
       if (out.isDone()) {
         handle.handle.startRelease(true);
       } else {
-        start(handle, work).whenComplete((value, thrown) -> finish(handle, value, thrown, out));
+        start(handle, work).whenComplete((value, thrown) ->
+            Borrower.verify(handle.handle).thenRun(() -> finish(handle, value, thrown, out)));
       }
     });
     return out;
@@ -45,7 +46,7 @@ final class AsyncBlock {
     } catch (Throwable e) {
       return CompletableFuture.failedFuture(e);
     } finally {
-      inside.remove(handle.handle);
+      inside.remove(handle.handle, false);
     }
   }
 

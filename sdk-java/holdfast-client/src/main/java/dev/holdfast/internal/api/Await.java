@@ -33,13 +33,13 @@ public final class Await {
       call.abort(Reason.CANCELLED.exception(
           new Details().message(label + ": the thread was interrupted").cause(e)));
       try {
-        return outcomeAfterAbort(call.outcome());
+        return forever(call.outcome());
       } finally {
         Thread.currentThread().interrupt();
       }
     } catch (TimeoutException e) {
       call.abort(timeoutError(label, lastError));
-      return outcomeAfterAbort(call.outcome());
+      return forever(call.outcome());
     } catch (RuntimeException | Error e) {
       return abortAfter(e, call, label);
     }
@@ -51,7 +51,7 @@ public final class Await {
       call.abort(Reason.CANCELLED.exception(new Details().message(label).cause(thrown)));
     }
     try {
-      return outcomeAfterAbort(call.outcome());
+      return forever(call.outcome());
     } catch (HoldfastException aborted) {
       throw thrown instanceof HoldfastException known ? known : withCallerStack(thrown);
     }
@@ -72,7 +72,7 @@ public final class Await {
           interrupted = true;
         } catch (TimeoutException e) {
           call.abort(timeoutError(label, lastError));
-          return outcomeAfterAbort(call.outcome());
+          return forever(call.outcome());
         } catch (RuntimeException | Error e) {
           return abortAfter(e, call, label);
         }
@@ -149,8 +149,8 @@ public final class Await {
     }
   }
 
-  /** Returns the outcome of an aborted call, which is either complete or being completed by another thread. */
-  private static <T> T outcomeAfterAbort(CompletableFuture<T> f) {
+  /** Waits for a future that is certain to complete, such as an aborted call's. Preserves the interrupt status. */
+  static <T> T forever(CompletableFuture<T> f) {
     boolean interrupted = false;
     try {
       while (true) {

@@ -12,12 +12,14 @@ import dev.holdfast.internal.common.ProtoConv;
 import dev.holdfast.internal.common.ThreadTimers;
 import dev.holdfast.internal.gen.SessionProto.OpenSessionRequest;
 import dev.holdfast.internal.session.Session;
+import dev.holdfast.internal.session.SessionLock;
 import dev.holdfast.internal.transport.CallErrors;
 import dev.holdfast.internal.transport.CallKind;
 import dev.holdfast.internal.transport.ClusterCheck;
 import dev.holdfast.internal.transport.Method;
 import dev.holdfast.internal.transport.RetryingCall;
 import dev.holdfast.internal.transport.Router;
+import dev.holdfast.internal.transport.RpcClient;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -59,12 +61,12 @@ public final class ClientCore {
   private final Executor executor;
   private final ExecutorService defaultExecutor; // null if the user supplied an executor
   final ReentrantLock lock = new ReentrantLock();
+  private final SessionLock sessionLock = new SessionLock();
   final HandleWatcher handleWatcher = new HandleWatcher(this);
   private final PerThread<ThreadState> threads = new PerThread<>();
   /** Unlike {@link #threads}, it ends with its thread, so that the locks of a thread that has died are collected. */
   final ThreadLocal<Map<List<Claim>, Deque<LockViewImpl.Locked>>> viewLocks = new ThreadLocal<>();
-  /** Calls to abort when the client closes. */
-  private final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet();
+  final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet(); // aborted when the client closes
   private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
   public volatile SessionFuture current;
   final OpenHandles openHandles = new OpenHandles();
@@ -205,19 +207,8 @@ public final class ClientCore {
         future.fail((HoldfastException) e);
         return;
       }
-      Session session = new Session(new Session.Setup(response.source(), timers, config.clock,
-          config.namespace, config.ttl.toNanos(), config.safetyMargin.toNanos(), this::execute,
-          reason -> Telemetry.report(() -> telemetry.lost(reason))), response);
-      boolean wanted;
-      lock.lock();
-      try {
-        wanted = !closed;
-        sessions.removeIf(Session::hasEnded);
-        sessions.add(session);
-      } finally {
-        lock.unlock();
-      }
-      if (wanted) {
+      Session session = new Session(sessionSetup(response.source()), response);
+      if (register(session)) {
         session.start();
         future.complete(session);
       } else {
@@ -226,6 +217,23 @@ public final class ClientCore {
       }
     });
     return call;
+  }
+
+  Session.Setup sessionSetup(RpcClient rpc) {
+    return new Session.Setup(rpc, sessionLock, timers, config.clock, config.namespace, config.ttl.toNanos(),
+        config.safetyMargin.toNanos(), this::execute, reason -> Telemetry.report(() -> telemetry.lost(reason)));
+  }
+
+  /** Registers a session to be closed with the client. Returns false if it is too late for that. */
+  boolean register(Session session) {
+    lock.lock();
+    try {
+      sessions.removeIf(Session::hasEnded);
+      sessions.add(session);
+      return !closed;
+    } finally {
+      lock.unlock();
+    }
   }
 
   /** One caller's wait for the session to open. */

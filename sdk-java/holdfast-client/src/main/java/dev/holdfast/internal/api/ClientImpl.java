@@ -6,11 +6,14 @@ import dev.holdfast.Claim;
 import dev.holdfast.Declaration;
 import dev.holdfast.DetachedOptions;
 import dev.holdfast.Election;
+import dev.holdfast.Group;
+import dev.holdfast.Handle;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.Lockable;
 import dev.holdfast.Mode;
 import dev.holdfast.Owner;
+import dev.holdfast.Pool;
 import dev.holdfast.Watch;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
@@ -20,10 +23,12 @@ import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
 import dev.holdfast.info.SessionInfo;
 import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.ProcessMetadata;
 import dev.holdfast.internal.session.Session;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -38,6 +43,7 @@ public final class ClientImpl implements HoldfastClient {
   private final Reads reads;
   private final Runner runs;
   private final Detached detached;
+  private final Borrower borrower;
 
   /** Creates a client, which takes ownership of the configuration. */
   public ClientImpl(Config config) {
@@ -48,6 +54,7 @@ public final class ClientImpl implements HoldfastClient {
     reads = new Reads(core);
     runs = new Runner(core);
     detached = new Detached(core);
+    borrower = new Borrower(core, detached);
   }
 
   /** Visible for testing. */
@@ -67,13 +74,44 @@ public final class ClientImpl implements HoldfastClient {
 
   @Override
   public Lockable semaphore(String name, int permits, int take) {
-    if (permits < 0 || take < 1) {
-      String field = permits < 0 ? "permits" : "take";
-      throw Reason.INVALID_ARGUMENT.exception(
-          new Details().message(field + ": must be at least 1").field(field, "at least 1"));
+    return semaphore(new Claim(name, Mode.INTENTION_EXCLUSIVE, permits, take));
+  }
+
+  @Override
+  public Lockable numberedSemaphore(String name, int permits, int take, List<Integer> preferSlots) {
+    if (preferSlots.stream().anyMatch(slot -> slot < 0)) {
+      throw invalid("preferSlots", "at least 0");
     }
-    Claim claim = new Claim(name, Mode.INTENTION_EXCLUSIVE, permits, take);
+    return semaphore(new Claim(name, Mode.INTENTION_EXCLUSIVE, permits, take, true, preferSlots));
+  }
+
+  private Lockable semaphore(Claim claim) {
+    if (claim.permits() < 0 || claim.take() < 1) {
+      throw invalid(claim.permits() < 0 ? "permits" : "take", "at least 1");
+    }
     return new LockImpl(core, List.of(claim), false, AcquireOptions.defaults());
+  }
+
+  private static RuntimeException invalid(String field, String limit) {
+    return Reason.INVALID_ARGUMENT.exception(new Details().message(field + ": must be " + limit).field(field, limit));
+  }
+
+  @Override
+  public <T> Pool<T> pool(String name, List<? extends T> items) {
+    if (items.isEmpty()) {
+      throw invalid("items", "at least 1 item");
+    }
+    return new PoolImpl<>(core, Objects.requireNonNull(name, "name"), List.<T>copyOf(items));
+  }
+
+  @Override
+  public Group group(String name, int partitions) {
+    return group(name, partitions, ProcessMetadata.hostAndPid());
+  }
+
+  @Override
+  public Group group(String name, int partitions, String member) {
+    return new GroupImpl(core, name, partitions, member);
   }
 
   @Override
@@ -138,6 +176,16 @@ public final class ClientImpl implements HoldfastClient {
   }
 
   @Override
+  public Handle under(String ref) {
+    return borrower.under(ref);
+  }
+
+  @Override
+  public <T> CompletableFuture<T> underAsync(String ref, Function<? super Handle, ? extends CompletionStage<T>> work) {
+    return borrower.underAsync(ref, Objects.requireNonNull(work, "work"));
+  }
+
+  @Override
   public Election election(String name, AcquireOptions options) {
     return new ElectionImpl(this, core, name, options);
   }
@@ -170,7 +218,7 @@ public final class ClientImpl implements HoldfastClient {
 
   @Override
   public Watch<LockEvent> watch(String prefix, String cursor) {
-    return new WatchImpl(core, prefix, cursor).start();
+    return new WatchImpl(core, prefix, cursor, () -> { }).start();
   }
 
   @Override

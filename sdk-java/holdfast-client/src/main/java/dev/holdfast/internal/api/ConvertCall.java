@@ -34,6 +34,7 @@ final class ConvertCall implements PendingCall<Void> {
   private List<Hold> parents = List.of(); // the request's parents (HF-5.4); set before queueing
   private Op op;
   private boolean aborted;
+  private int consenting = 1; // the handles of the hold that need no more than the new mode; set before queueing
 
   private ConvertCall(ClientCore core, HandleImpl handle, String name, Mode mode, ConvertOptions options) {
     this.core = core;
@@ -48,6 +49,9 @@ final class ConvertCall implements PendingCall<Void> {
       ConvertOptions options, ThreadHandles blocked) {
     ConvertCall conversion = new ConvertCall(core, handle, name, mode, options);
     try {
+      if (handle.hold.isBorrowed()) {
+        throw Reason.INVALID_ARGUMENT.exception(name + ": only the process that acquired a grant can convert it");
+      }
       Nesting under = options.parent().map(core::parent).map(Nesting::under).orElse(Nesting.NONE);
       Op.Outer outer = new Nesting(under.parents(), List.of()).inside(blocked.around(handle.claims()), handle.owner())
           .grants(handle.hold.session, handle.claims());
@@ -56,6 +60,14 @@ final class ConvertCall implements PendingCall<Void> {
     } catch (InvalidArgumentException e) {
       conversion.outcome.completeExceptionally(e);
     }
+    return conversion;
+  }
+
+  /** Starts a downgrade to shared mode on behalf of several handles. It has no effect if the hold has any other. */
+  static ConvertCall downgrade(ClientCore core, HandleImpl handle, String name, int handles) {
+    ConvertCall conversion = new ConvertCall(core, handle, name, Mode.SHARED, ConvertOptions.defaults());
+    conversion.consenting = handles;
+    conversion.queue();
     return conversion;
   }
 
@@ -119,7 +131,7 @@ final class ConvertCall implements PendingCall<Void> {
   /** Returns the operation to send, or null if it would only weaken a mode that other handles rely on. */
   private Op buildOp(Hold hold) {
     Mode before = hold.mode(name);
-    if (hold.handleCount > 1 && before != null) {
+    if (hold.handleCount > consenting && before != null) {
       if (mode == null) {
         return null;
       }

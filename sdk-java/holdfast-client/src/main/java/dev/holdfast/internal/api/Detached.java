@@ -161,13 +161,23 @@ final class Detached {
 
     private void onGranted(AcquireResponse response) {
       if (response.getEnded() == EndReason.END_REASON_UNSPECIFIED) {
-        outcome.complete(toDetachedGrant(response.getGrant(), response.getSessionId()));
+        deliver(toDetachedGrant(response.getGrant(), response.getSessionId()));
         return;
       }
       outcome.completeExceptionally(Reason.NOT_HOLDER.exception(new Details()
           .ended(ProtoConv.toEndReason(response.getEnded()))
           .message(label + ": the grant for this nonce has already ended")
           .hint("acquire with another nonce")));
+    }
+
+    private void deliver(DetachedGrant granted) {
+      HoldfastException error = Slots.verify(claims, granted.grant().claims());
+      if (error == null) {
+        outcome.complete(granted);
+      } else {
+        startRelease(new Ref(granted.grant().id(), granted.sessionId())).outcome()
+            .whenComplete((released, e) -> outcome.completeExceptionally(error));
+      }
     }
 
     private void setCurrentStep(Cancellable step) {
@@ -215,7 +225,7 @@ final class Detached {
 
   // Renew.
 
-  private PendingCall<RpcClient.Response<RenewResponse>> startRenew(Ref ref) {
+  PendingCall<RpcClient.Response<RenewResponse>> startRenew(Ref ref) {
     RenewRequest request = RenewRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
         .setNamespace(core.config.namespace).build();
     return core.call(CallKind.DETACHED, Method.RENEW, request, "renew grant " + ref.grantId());

@@ -5,21 +5,21 @@ import dev.holdfast.Claim;
 import dev.holdfast.Election;
 import dev.holdfast.Handle;
 import dev.holdfast.Mode;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.Watch;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.HolderInfo;
 import dev.holdfast.info.Leader;
-import dev.holdfast.info.LockEvent;
 import dev.holdfast.info.LockInfo;
-import java.time.Duration;
-import java.util.Iterator;
+import dev.holdfast.info.WaiterInfo;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 
 /** Implements {@link Election} with an exclusive lock on the election's name. */
 final class ElectionImpl implements Election {
@@ -28,12 +28,16 @@ final class ElectionImpl implements Election {
   private final String name;
   /** The campaigns that are pending or have won, and some that are over. */
   private final Set<Acquisition> campaigns = ConcurrentHashMap.newKeySet();
+  /** The handles under which the tasks of {@link #lead} are running. */
+  private final Set<HandleImpl> terms = ConcurrentHashMap.newKeySet();
+  private final Loops loops;
   private volatile boolean closed;
 
   ElectionImpl(ClientImpl client, ClientCore core, String name, AcquireOptions options) {
     this.client = client;
     this.name = name;
     lock = new LockImpl(core, List.of(new Claim(name, Mode.EXCLUSIVE)), false, options);
+    loops = new Loops(core, "election " + name);
   }
 
   /** Each campaign is a separate candidate, and any thread may resign. */
@@ -65,6 +69,78 @@ final class ElectionImpl implements Election {
     }
   }
 
+  @Override
+  public void lead(String value, Task work) throws Exception {
+    loops.run(candidate(value, work));
+  }
+
+  @Override
+  public CompletableFuture<Void> leadAsync(String value, Task work) {
+    return loops.runAsync(candidate(value, work));
+  }
+
+  private Loop.Body candidate(String value, Task work) {
+    Objects.requireNonNull(work, "work");
+    LockImpl campaign = new LockImpl(lock.core(), lock.claims(), false, campaignOptions(value));
+    return () -> {
+      while (serve(Loop.acquire(campaign, "election " + name), work)) {
+        Loop.restart("election " + name + ": leadership was lost; campaigning again");
+      }
+    };
+  }
+
+  /** Runs the task for one term, resigns, and reports whether the term was lost. */
+  private boolean serve(TrackedHandle term, Task work) throws Exception {
+    terms.add(term.handle);
+    Worker worker = Worker.start(term, work);
+    boolean stopped = false;
+    try {
+      worker.done.get();
+    } catch (InterruptedException e) {
+      stopped = true;
+      worker.stop();
+      Await.forever(worker.done);
+    }
+    terms.remove(term.handle);
+    boolean lost = worker.isLost(); // the handle decides, because the task may have lost a lock of its own
+    Throwable failure = lost ? null : worker.failure();
+    if (lost) {
+      worker.logFailure();
+    }
+    try {
+      term.release();
+    } catch (HoldfastException e) {
+      if (failure == null) {
+        throw e;
+      }
+      failure.addSuppressed(e);
+    }
+    Loop.rethrow(failure);
+    if (stopped) {
+      throw new InterruptedException();
+    }
+    return lost;
+  }
+
+  private HandleImpl leadership() {
+    return Stream.concat(terms.stream().filter(HandleImpl::isHeld), campaigns.stream().flatMap(c -> c.held().stream()))
+        .findAny().orElseThrow(() -> Reason.NOT_HOLDER.exception("election " + name + ": this object is not leading"));
+  }
+
+  @Override
+  public void proclaim(String value) {
+    leadership().renew(RenewOptions.defaults().metadata(value));
+  }
+
+  @Override
+  public CompletableFuture<Void> proclaimAsync(String value) {
+    try {
+      return leadership().renewAsync(RenewOptions.defaults().metadata(value));
+    } catch (HoldfastException e) {
+      return CompletableFuture.failedFuture(e);
+    }
+  }
+
   /** Withdraws every campaign before any handle is released, which would elect the next (HF-11.38). */
   private List<HandleImpl> withdraw() {
     List<Acquisition> all = List.copyOf(campaigns);
@@ -87,7 +163,9 @@ final class ElectionImpl implements Election {
   @Override
   public void close() {
     closed = true;
-    resign();
+    List<HandleImpl> won = withdraw();
+    loops.close();
+    won.forEach(HandleImpl::release);
   }
 
   @Override
@@ -104,93 +182,37 @@ final class ElectionImpl implements Election {
     return h.mode() == Mode.EXCLUSIVE && !h.implied();
   }
 
+  /** Returns the exclusive holder that is not nested in another. */
+  static Optional<HolderInfo> leadingHolder(LockInfo lock) {
+    return lock.holders().stream().filter(h -> isExclusive(h) && lock.holders().stream()
+        .noneMatch(outer -> isExclusive(outer) && h.parentGrantIds().contains(outer.grant().id()))).findFirst();
+  }
+
+  static Leader toLeader(HolderInfo holder) {
+    return new Leader(holder.metadata(), holder.grant().token(), holder.sessionId());
+  }
+
   private static Optional<Leader> leaderOf(LockInfo lock) {
-    for (HolderInfo h : lock.holders()) {
-      boolean nested = lock.holders().stream()
-          .anyMatch(outer -> isExclusive(outer) && h.parentGrantIds().contains(outer.grant().id()));
-      if (isExclusive(h) && !nested) {
-        return Optional.of(new Leader(h.metadata(), h.grant().token(), h.sessionId()));
-      }
-    }
-    return Optional.empty();
+    return leadingHolder(lock).map(ElectionImpl::toLeader);
+  }
+
+  @Override
+  public List<String> candidates() {
+    return candidatesOf(client.getLock(name));
+  }
+
+  @Override
+  public CompletableFuture<List<String>> candidatesAsync() {
+    return Reads.mapped(client.getLockAsync(name), ElectionImpl::candidatesOf);
+  }
+
+  /** Leaves out the requests that wait for a name below that of the election, or for a weaker mode. */
+  private static List<String> candidatesOf(LockInfo lock) {
+    return lock.waiters().stream().filter(w -> w.mode() == Mode.EXCLUSIVE).map(WaiterInfo::metadata).toList();
   }
 
   @Override
   public Watch<Leader> observe() {
-    return new Observer(client.watch(name));
-  }
-
-  /** Reads the current leader after each event that may have changed it. */
-  private final class Observer implements Watch<Leader> {
-    private final Watch<LockEvent> events;
-    private long lastToken;
-
-    Observer(Watch<LockEvent> events) {
-      this.events = events;
-    }
-
-    @Override
-    public Leader next() {
-      while (true) {
-        Optional<Leader> leader = next(Duration.ofHours(1));
-        if (leader.isPresent()) {
-          return leader.get();
-        }
-      }
-    }
-
-    @Override
-    public Optional<Leader> next(Duration timeout) {
-      long until = System.nanoTime() + Await.saturatedNanos(timeout);
-      while (true) {
-        Optional<LockEvent> event;
-        try {
-          event = events.next(Duration.ofNanos(Math.max(0, until - System.nanoTime())));
-        } catch (HoldfastException e) {
-          if (e.reason() != Reason.COMPACTED) {
-            throw e;
-          }
-          continue; // the watch resumes with PROGRESS, which triggers a read
-        }
-        if (event.isEmpty()) {
-          return Optional.empty();
-        }
-        if (!mayChange(event.get())) {
-          continue;
-        }
-        Optional<Leader> leader;
-        try {
-          leader = leader().filter(l -> l.token() > lastToken);
-        } catch (UnavailableException e) {
-          if (System.nanoTime() - until >= 0) {
-            return Optional.empty();
-          }
-          continue; // the watch reconnects, and its next PROGRESS event triggers another read
-        }
-        if (leader.isPresent()) {
-          lastToken = leader.get().token();
-          return leader;
-        }
-      }
-    }
-
-    private boolean mayChange(LockEvent event) {
-      return switch (event.kind()) {
-        case PROGRESS, MOVED -> true;
-        case GRANTED, CONVERTED ->
-            event.token() > lastToken && event.claims().stream().anyMatch(c -> c.name().equals(name));
-        default -> false;
-      };
-    }
-
-    @Override
-    public Iterator<Leader> iterator() {
-      return new WatchImpl.WatchIterator<>(this);
-    }
-
-    @Override
-    public void close() {
-      events.close();
-    }
+    return new LeaderObserver(client, name);
   }
 }

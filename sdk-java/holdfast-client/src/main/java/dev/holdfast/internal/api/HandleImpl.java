@@ -42,7 +42,8 @@ final class HandleImpl implements Handle {
   private final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
   volatile RunScope attempt; // the outermost blocking run of the acquiring thread, or null
-  volatile boolean leadership; // won in an election, so it may be held for the life of the process
+  volatile boolean leadership; // of an election or a group, so it may be held for the life of the process
+  volatile boolean entered; // an acquire has had it as a parent
   volatile boolean shared; // a thread other than the acquiring one has used it
   volatile boolean observed; // the program listens for its loss, and may rely on the lock without keeping the handle
   volatile long promisedUntil = Long.MIN_VALUE; // the last deadline that the program has seen
@@ -59,7 +60,14 @@ final class HandleImpl implements Handle {
     this.thread = thread;
     listeners = hold.addListeners();
     owner.handles.put(sequence, this);
-    listeners.loss.thenRun(this::unlink);
+    listeners.loss.thenRun(this::onLost);
+  }
+
+  private void onLost() {
+    unlink();
+    if (entered) {
+      AcquireCall.abortChildren(core, this);
+    }
   }
 
   /** Makes the handle enclose the later acquires of its thread. */
@@ -75,7 +83,7 @@ final class HandleImpl implements Handle {
   private void unlink() {
     owner.handles.remove(sequence);
     if (enclosed != null) {
-      enclosed.remove(this);
+      enclosed.remove(this, !unreachable);
     }
     if (!nesting.enclosing().isEmpty()) {
       nesting = new Nesting(nesting.parents(), List.of());
@@ -334,6 +342,7 @@ final class HandleImpl implements Handle {
 
   @Override
   public void close() {
+    Await.forever(Borrower.verify(this));
     HoldfastException lost = null;
     hold.session.lock();
     try {

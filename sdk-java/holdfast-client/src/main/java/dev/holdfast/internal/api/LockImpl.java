@@ -20,7 +20,8 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
     implements HoldfastLock {
   @Override
   public HoldfastLock mode(Mode mode) {
-    List<Claim> changed = claims.stream().map(c -> new Claim(c.name(), mode, c.permits(), c.take())).toList();
+    List<Claim> changed =
+        claims.stream().map(c -> new Claim(c.name(), mode, c.permits(), c.take(), c.numbered(), c.slots())).toList();
     return new LockImpl(core, changed, reentrant, options);
   }
 
@@ -45,8 +46,13 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
 
   @Override
   public CompletableFuture<Handle> acquireAsync(AcquireOptions o) {
+    return acquireAsync(o, handle -> handle, null);
+  }
+
+  /** Starts an asynchronous acquire; see {@link Acquisition#toFuture(Function, Object)}. */
+  <T> CompletableFuture<T> acquireAsync(AcquireOptions o, Function<Handle, T> wrap, T ifBusy) {
     try {
-      return Acquisition.async(this, o).toFuture();
+      return Acquisition.async(this, o).toFuture(wrap, ifBusy);
     } catch (RuntimeException e) {
       return CompletableFuture.failedFuture(e);
     }
@@ -54,11 +60,7 @@ record LockImpl(ClientCore core, List<Claim> claims, boolean reentrant, AcquireO
 
   @Override
   public CompletableFuture<Optional<Handle>> tryAcquireAsync() {
-    try {
-      return Acquisition.async(this, options.waitLimit(Duration.ZERO)).toFuture(Optional::of, Optional.empty());
-    } catch (RuntimeException e) {
-      return CompletableFuture.failedFuture(e);
-    }
+    return acquireAsync(options.waitLimit(Duration.ZERO), Optional::of, Optional.empty());
   }
 
   @Override

@@ -5,12 +5,15 @@ import dev.holdfast.Claim;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
+import dev.holdfast.Mode;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.internal.common.Labels;
+import dev.holdfast.internal.common.Log;
+import dev.holdfast.internal.session.Hold;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -137,6 +140,30 @@ final class LockViewImpl implements LockView {
       core.viewLocks.remove(); // a pool thread must not retain a closed client
     }
     last.handle.close();
+    downgrade(last.handle.handle.hold);
+  }
+
+  /** Admits other readers if the thread has only shared views left of a grant that it took exclusively. */
+  private void downgrade(Hold hold) {
+    if (lock.claims().stream().noneMatch(claim -> claim.mode() == Mode.EXCLUSIVE)) {
+      return;
+    }
+    List<HandleImpl> readers = locked().entrySet().stream()
+        .filter(entry -> entry.getKey().stream().allMatch(claim -> Mode.SHARED.covers(claim.mode())))
+        .flatMap(entry -> entry.getValue().stream()).map(locked -> locked.handle.handle)
+        .filter(handle -> handle.hold == hold && !handle.isReleased()).toList();
+    for (Claim claim : hold.claims) {
+      if (readers.isEmpty() || claim.mode() != Mode.EXCLUSIVE) {
+        continue;
+      }
+      try {
+        core.awaitUninterruptibly(ConvertCall.downgrade(core, readers.get(0), claim.name(), readers.size()),
+            "downgrade " + claim.name(), core.config.callTimeout);
+      } catch (HoldfastException e) {
+        // An exception here would make the usual pair of finally blocks skip the unlock of the read lock.
+        Log.async(System.Logger.Level.WARNING, "cannot downgrade " + claim.name() + "; it may stay exclusive", e);
+      }
+    }
   }
 
   @Override

@@ -1,6 +1,7 @@
 package dev.holdfast.internal.api;
 
 import dev.holdfast.Claim;
+import dev.holdfast.errors.LostException;
 import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.Session;
@@ -48,6 +49,16 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
     return handles.filter(handle -> !handle.isReleased()).distinct().toList();
   }
 
+  /** Returns the loss of a parent that is still open, or null. */
+  LostException parentLoss() {
+    for (HandleImpl parent : parents) {
+      if (parent.notHeldError() instanceof LostException lost) {
+        return lost;
+      }
+    }
+    return null;
+  }
+
   Stream<HandleImpl> handles() {
     return Stream.concat(parents.stream(), enclosing.stream());
   }
@@ -57,7 +68,8 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
     if (parents.isEmpty() && enclosing.isEmpty()) {
       return Op.Outer.NONE;
     }
-    List<Hold> held = handles().filter(handle -> handle.hold.session == session && handle.isHeld())
+    List<Hold> held = handles()
+        .filter(handle -> (handle.hold.session == session || handle.hold.isBorrowed()) && handle.isHeld())
         .map(handle -> handle.hold).distinct().collect(Collectors.toCollection(ArrayList::new));
     int segments = request.stream().mapToInt(claim -> claim.name().split("/", -1).length).sum();
     int max = Math.min(MAX_GRANTS, MAX_REQUEST_SIZE / segments - 1);

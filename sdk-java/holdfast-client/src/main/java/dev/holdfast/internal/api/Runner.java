@@ -58,8 +58,13 @@ final class Runner {
   /** A victim may observe the loss of its locks before its request fails, so both count. */
   private static boolean wasVictim(OwnerImpl owner, Throwable e) {
     // The failure of a child task arrives wrapped, for example in an ExecutionException.
-    return Stream.iterate(e, Objects::nonNull, Throwable::getCause).limit(MAX_CAUSES).anyMatch(cause ->
+    return causes(e).anyMatch(cause ->
         cause instanceof DeadlockVictimException || cause instanceof LostException && owner.victim);
+  }
+
+  /** Returns an exception, which may be null, and its causes. */
+  static Stream<Throwable> causes(Throwable e) {
+    return Stream.iterate(e, Objects::nonNull, Throwable::getCause).limit(MAX_CAUSES);
   }
 
   <T> T run(Callable<T> work) throws Exception {

@@ -2,7 +2,9 @@ package dev.holdfast.internal.api;
 
 import dev.holdfast.Claim;
 import dev.holdfast.internal.common.ClaimIndex;
+import java.util.ArrayDeque;
 import java.util.Comparator;
+import java.util.Deque;
 import java.util.List;
 import java.util.NavigableSet;
 import java.util.TreeSet;
@@ -21,6 +23,7 @@ final class ThreadHandles {
   private final NavigableSet<HandleImpl> newestFirst =
       new TreeSet<>(Comparator.comparingLong(handle -> -handle.sequence));
   private final ClaimIndex<HandleImpl> byName = new ClaimIndex<>();
+  private final Deque<HandleImpl> lost = new ArrayDeque<>(0); // the newest that are lost but still open
 
   void add(HandleImpl handle) {
     lock.lock();
@@ -32,11 +35,29 @@ final class ThreadHandles {
     }
   }
 
-  void remove(HandleImpl handle) {
+  /** Removes a handle. One that was lost is remembered until it is released, as the thread may be in its block. */
+  void remove(HandleImpl handle, boolean wasLost) {
     lock.lock();
     try {
       newestFirst.remove(handle);
       byName.remove(handle);
+      lost.remove(handle);
+      if (wasLost && !handle.isReleased()) {
+        lost.addFirst(handle);
+      }
+      if (lost.size() > MAX_RECENT) {
+        lost.removeLast();
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Returns the open handles that were lost, and that {@link #around} no longer lists. */
+  List<HandleImpl> lost() {
+    lock.lock();
+    try {
+      return List.copyOf(lost);
     } finally {
       lock.unlock();
     }

@@ -22,7 +22,7 @@ import java.util.function.Consumer;
  */
 final class TrackedHandle implements Handle {
   final HandleImpl handle;
-  private final Delivery delivery;
+  final Delivery delivery;
 
   TrackedHandle(HandleImpl handle, Delivery delivery) {
     this.handle = handle;

@@ -32,6 +32,7 @@ import java.util.concurrent.locks.ReentrantLock;
 final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
   private final ClientCore core;
   private final String prefix;
+  private final Runnable onReady;
   private final CompletableFuture<Void> closed = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition changed = lock.newCondition();
@@ -47,7 +48,9 @@ final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
   /** An event or an error, and the action to run once it has been consumed. */
   private record Item(LockEvent event, HoldfastException error, Runnable onConsumed) {}
 
-  WatchImpl(ClientCore core, String prefix, String cursor) {
+  /** Creates a watch. It calls {@code onReady}, which must not block, whenever {@link #next} has something new. */
+  WatchImpl(ClientCore core, String prefix, String cursor, Runnable onReady) {
+    this.onReady = onReady;
     this.core = core;
     this.prefix = prefix;
     this.cursor = cursor;
@@ -84,6 +87,7 @@ final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
     } finally {
       lock.unlock();
     }
+    onReady.run();
   }
 
   private final class Listener implements RpcClient.StreamListener<WatchLocksResponse> {
@@ -133,6 +137,7 @@ final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
     }
     closed.complete(null);
     currentStep.cancel();
+    onReady.run();
   }
 
   @Override

@@ -8,7 +8,7 @@ import java.util.Objects;
 import java.util.stream.Stream;
 
 /** The default session metadata (HF-11.19). */
-final class ProcessMetadata {
+public final class ProcessMetadata {
   private static final int MAX_PART_CHARACTERS = 64;
 
   private ProcessMetadata() {
@@ -18,10 +18,15 @@ final class ProcessMetadata {
   static String describe() {
     try {
       return program(System.getProperty("sun.java.command", ""), System.getProperty("java.class.path", ""))
-          + ", " + truncate(host()) + ", pid " + ProcessHandle.current().pid();
+          + ", " + hostAndPid();
     } catch (SecurityException e) {
       return "java, unknown host";
     }
+  }
+
+  /** Identifies this process, as in "app-1, pid 42". */
+  public static String hostAndPid() {
+    return truncate(host()) + ", pid " + ProcessHandle.current().pid();
   }
 
   /** Returns the JAR's file name or the main class's simple name. In {@code command}, the arguments follow it. */

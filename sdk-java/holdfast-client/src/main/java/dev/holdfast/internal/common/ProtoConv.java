@@ -79,11 +79,11 @@ public final class ProtoConv {
 
   public static TypesProto.Claim toProto(Claim c) {
     return TypesProto.Claim.newBuilder().setName(c.name()).setMode(toProto(c.mode()))
-        .setPermits(c.permits()).setTake(c.take()).build();
+        .setPermits(c.permits()).setTake(c.take()).setNumbered(c.numbered()).addAllSlots(c.slots()).build();
   }
 
   static Claim toClaim(TypesProto.Claim c) {
-    return new Claim(c.getName(), toMode(c.getMode()), c.getPermits(), c.getTake());
+    return new Claim(c.getName(), toMode(c.getMode()), c.getPermits(), c.getTake(), c.getNumbered(), c.getSlotsList());
   }
 
   public static List<Claim> toClaims(List<TypesProto.Claim> claims) {

@@ -9,6 +9,7 @@ import dev.holdfast.info.EndReason;
 import dev.holdfast.info.ReleaseRequest;
 import dev.holdfast.internal.common.Claims;
 import dev.holdfast.internal.common.ProtoConv;
+import dev.holdfast.internal.gen.LockProto.GrantRef;
 import dev.holdfast.internal.gen.TypesProto.Deadlines;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.gen.TypesProto.ReleaseCause;
@@ -191,7 +192,7 @@ public final class Hold {
     return earlier(earlier(leaseMs, maxHoldMs), notice.getDeadlineMs());
   }
 
-  private static long earlier(long a, long b) {
+  static long earlier(long a, long b) {
     return a > 0 && b > 0 ? Math.min(a, b) : Math.max(a, b);
   }
 
@@ -270,11 +271,12 @@ public final class Hold {
       CompletableFuture<Void> slot = conversionQueue.poll();
       session.afterUnlock(() -> slot.complete(null));
     }
+    session.onHoldEnded();
   }
 
   /**
-   * Drops one handle's reference. Returns the release to send, or null if the grant is lost or the reference was a
-   * local re-entry that the server never counted.
+   * Drops one handle's reference. Returns the release to send, or null if the grant is lost or borrowed, or the
+   * reference was a local re-entry that the server never counted.
    */
   public Op releaseHandle() {
     handleCount--;
@@ -286,7 +288,17 @@ public final class Hold {
       released = true;
       unlink();
     }
-    return Op.release(ownerState, id, name);
+    return isBorrowed() ? null : Op.release(ownerState, id, name);
+  }
+
+  /** Reports whether another process acquired the grant. */
+  public boolean isBorrowed() {
+    return session instanceof BorrowedSession;
+  }
+
+  /** Identifies the grant in a request. With its session, a parent is required to be held (HF-5.6). */
+  GrantRef toRef() {
+    return GrantRef.newBuilder().setGrantId(id).setSessionId(isBorrowed() ? session.id : 0).build();
   }
 
   /**

@@ -29,8 +29,9 @@ public final class Op {
 
   /** An upper bound on the encoded size, excluding claims, metadata and parents. */
   private static final int BASE_BYTES = 256;
-  private static final int CLAIM_BYTES = 24;
-  private static final int PARENT_BYTES = 16;
+  private static final int CLAIM_BYTES = 32;
+  private static final int SLOT_BYTES = 5;
+  private static final int PARENT_BYTES = 26;
 
   /** A parent of an acquire, with the token that it had when the request was made. */
   record Parent(Hold hold, long token) {}
@@ -57,7 +58,7 @@ public final class Op {
   Duration wait = Duration.ZERO; // acquire only: the wait limit at submission
   long submittedAt; // set only if hasWaitLimit
   AcquireOptions options = AcquireOptions.defaults(); // acquire only
-  private RenewOptions renewal = RenewOptions.defaults(); // renewal only
+  RenewOptions renewal = RenewOptions.defaults(); // renewal only
   public boolean unused; // release only: the application never received the grant (HF-11.26)
   long grantId; // release and renewal only
   public Thread blocked; // acquire only: the thread that waits for the outcome, or null
@@ -103,8 +104,8 @@ public final class Op {
     op.wait = wait;
     op.parents = outer.parents.stream().map(parent -> new Parent(parent, parent.token)).toList();
     AcquireRequest.Builder request = request(claims, o, wait).setOwner(ownerState.key);
-    outer.parents.forEach(parent -> request.addParentsBuilder().setGrantId(parent.id));
-    outer.enclosing.forEach(hold -> request.addEnclosingBuilder().setGrantId(hold.id));
+    outer.parents.forEach(parent -> request.addParents(parent.toRef()));
+    outer.enclosing.forEach(hold -> request.addEnclosing(hold.toRef()));
     op.acquireRequest = request.buildPartial();
     return op;
   }
@@ -145,11 +146,19 @@ public final class Op {
     return op;
   }
 
-  /** Creates a renewal that also changes the lease or the minimum hold, if the options have them. */
+  /** Creates a renewal that also changes the lease, the minimum hold or the metadata, if the options have them. */
   public static Op renew(Hold hold, RenewOptions options) {
     Op op = renew(hold);
     op.renewal = options;
     return op;
+  }
+
+  static RenewRequest.Builder renewRequest(long grantId, RenewOptions options) {
+    RenewRequest.Builder r = RenewRequest.newBuilder().setGrantId(grantId);
+    options.lease().ifPresent(d -> r.setLease(ProtoConv.toProto(d)));
+    options.minHold().ifPresent(d -> r.setMinHold(ProtoConv.toProto(d)));
+    options.metadata().ifPresent(r::setMetadata);
+    return r;
   }
 
   /** Creates a conversion of one claim. A null mode drops the claim. */
@@ -159,7 +168,7 @@ public final class Op {
     ConvertRequest.Builder r = ConvertRequest.newBuilder().setGrantId(hold.id).setName(name)
         .setWait(ProtoConv.toProto(wait)).setPriority(o.priority())
         .setOnDeadlock(ProtoConv.toProto(o.onDeadlock()));
-    parents.forEach(parent -> r.addParentsBuilder().setGrantId(parent.id));
+    parents.forEach(parent -> r.addParents(parent.toRef()));
     if (mode == null) {
       r.setDrop(true);
     } else {
@@ -239,7 +248,7 @@ public final class Op {
       case ACQUIRE -> maxSize(claims, options) + PARENT_BYTES * (parents.size() + acquireRequest.getEnclosingCount());
       case CONVERT -> BASE_BYTES + 3 * convertRequest.getName().length()
           + PARENT_BYTES * convertRequest.getParentsCount();
-      default -> 96;
+      default -> 96 + 3 * renewal.metadata().orElse("").length();
     };
   }
 
@@ -249,7 +258,7 @@ public final class Op {
   }
 
   private static int maxSize(List<Claim> claims) {
-    return claims.stream().mapToInt(c -> CLAIM_BYTES + 3 * c.name().length()).sum();
+    return claims.stream().mapToInt(c -> CLAIM_BYTES + 3 * c.name().length() + SLOT_BYTES * c.slots().size()).sum();
   }
 
   Operation message() {
@@ -266,11 +275,7 @@ public final class Op {
       case CONVERT -> o.setConvert(convertRequest.toBuilder().setRequestId(id));
       case RELEASE -> o.setRelease(
           ReleaseRequest.newBuilder().setGrantId(grantId).setRequestId(id).setWaiveMinHold(unused));
-      case RENEW -> {
-        RenewRequest.Builder r = o.getRenewBuilder().setGrantId(grantId).setRequestId(id);
-        renewal.lease().ifPresent(d -> r.setLease(ProtoConv.toProto(d)));
-        renewal.minHold().ifPresent(d -> r.setMinHold(ProtoConv.toProto(d)));
-      }
+      case RENEW -> o.setRenew(renewRequest(grantId, renewal).setRequestId(id));
       case CANCEL -> o.setCancel(CancelRequest.newBuilder().setRequestId(target.id));
     }
     return o.build();

@@ -3,6 +3,7 @@ package dev.holdfast.internal.session;
 import dev.holdfast.Claim;
 import dev.holdfast.ConvertOptions;
 import dev.holdfast.Mode;
+import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
@@ -15,6 +16,7 @@ import dev.holdfast.internal.gen.LockProto.AcquireResponse;
 import dev.holdfast.internal.gen.LockProto.CancelResponse;
 import dev.holdfast.internal.gen.LockProto.ConvertResponse;
 import dev.holdfast.internal.gen.LockProto.OperationResult;
+import dev.holdfast.internal.gen.LockProto.RenewResponse;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
 import dev.holdfast.internal.gen.SessionProto.SessionEventKind;
 import dev.holdfast.internal.gen.TypesProto;
@@ -23,6 +25,7 @@ import dev.holdfast.internal.gen.TypesProto.Deadlines;
 import dev.holdfast.internal.gen.TypesProto.EndReason;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.gen.TypesProto.Stamp;
+import dev.holdfast.internal.transport.CallErrors;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -86,7 +89,7 @@ public final class Outcomes {
       case RENEW -> {
         op.hold.update(r.getRenew().getGrant(), r.getRenew().getStamp());
         releaseIfLocallyExpired(op.ownerState, op.hold.id, op.label);
-        session.batcher.finish(op, null);
+        session.batcher.finish(op, ignoredMetadata(op.label, op.renewal, r.getRenew()));
       }
       case RELEASE -> {
         if (r.getRelease().getDepth() == 0) {
@@ -97,14 +100,25 @@ public final class Outcomes {
     }
   }
 
+  /** Returns an error if an older server has ignored the metadata of a renewal, and otherwise null (HF-5.7). */
+  static HoldfastException ignoredMetadata(String label, RenewOptions options, RenewResponse response) {
+    return options.metadata().isEmpty() || response.getMetadataSet() ? null : Reason.INTERNAL.exception(new Details()
+        .message(label + ": the server cannot change the metadata of a grant").hint("upgrade the cluster"));
+  }
+
   /** Applies an event that ends a wait. */
   void onOutcomeEvent(EventsResponse e) {
     Op op = session.batcher.unfinished.get(e.getRequestId());
     if (op == null) {
       op = session.batcher.staleOps.remove(e.getRequestId());
     }
-    if (op != null) {
-      session.batcher.markResponded(op);
+    if (op == null) {
+      return;
+    }
+    session.batcher.markResponded(op);
+    if (e.hasError()) {
+      session.batcher.finish(op, CallErrors.fromProto(e.getError()).error());
+    } else {
       apply(op, Outcome.of(e));
     }
   }

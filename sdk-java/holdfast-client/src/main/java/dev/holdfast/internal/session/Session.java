@@ -24,7 +24,6 @@ import dev.holdfast.internal.transport.Failure;
 import dev.holdfast.internal.transport.Method;
 import dev.holdfast.internal.transport.RetryingCall;
 import dev.holdfast.internal.transport.RpcClient;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -35,7 +34,6 @@ import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 
 /**
@@ -49,14 +47,14 @@ import java.util.function.Consumer;
  * the API and session layers. RPCs and user code never run under it; use {@link #afterUnlock} to defer them. Times
  * are in nanoseconds on the local clock unless noted.
  */
-public final class Session {
+public sealed class Session permits BorrowedSession {
   private static final long MIN_MARGIN = 50_000_000;
   private static final long MAX_CHECK_INTERVAL = 1_000_000_000; // bounds the delay in detecting a system suspend
   /** The minimum local duration of one cluster millisecond, given up to 1% of clock drift (HF-2.9). */
   private static final long NANOS_PER_CLUSTER_MS = 990_000;
 
   /** A session's dependencies and settings. */
-  public record Setup(RpcClient rpc, Timers timers, Clock clock, String namespace, long ttl,
+  public record Setup(RpcClient rpc, SessionLock lock, Timers timers, Clock clock, String namespace, long ttl,
       long safetyMargin, Consumer<Runnable> executor, Consumer<LostReason> onLoss) {}
 
   final Setup setup;
@@ -67,8 +65,6 @@ public final class Session {
   final long ttl;
   public final String clusterId;
   private final int epoch;
-  private final ReentrantLock lock = new ReentrantLock();
-  private List<Runnable> deferred = new ArrayList<>();
 
   public volatile HoldfastException ended; // null until the session ends
   public volatile boolean expiredIdle; // it held no lock when it expired
@@ -94,7 +90,7 @@ public final class Session {
   private volatile Cancellable deadlineTimer = Cancellable.NOOP;
   private volatile Cancellable renewalTimer = Cancellable.NOOP;
   private volatile Runnable renewal = () -> { }; // the scheduled renewal; runs at most once
-  private volatile Failure renewalFailure; // null if the latest renewal succeeded
+  volatile Failure renewalFailure; // null if the latest renewal succeeded
   private CompletableFuture<Void> abandonDone; // completes when the attempt to abandon the session ends
 
   public Session(Setup setup, RpcClient.Response<OpenSessionResponse> opened) {
@@ -119,28 +115,26 @@ public final class Session {
 
   /** Starts the keepalive, the deadline timer and the event stream. */
   public void start() {
-    keepAlive(0);
-    timers.execute(this::onDeadlineTimer);
+    startTimers();
     events.start();
   }
 
+  void startTimers() {
+    keepAlive(0);
+    timers.execute(this::onDeadlineTimer);
+  }
+
   public void lock() {
-    lock.lock();
+    setup.lock.lock();
   }
 
   public void unlock() {
-    List<Runnable> work = List.of();
-    if (lock.getHoldCount() == 1 && !deferred.isEmpty()) {
-      work = deferred;
-      deferred = new ArrayList<>();
-    }
-    lock.unlock();
-    work.forEach(Runnable::run);
+    setup.lock.unlock();
   }
 
   /** Defers a task until the session lock is fully released. The caller must hold the lock. */
   public void afterUnlock(Runnable work) {
-    deferred.add(work);
+    setup.lock.afterUnlock(work);
   }
 
   /** Runs a user callback on the executor after the session lock is released. */
@@ -282,7 +276,7 @@ public final class Session {
   // Keepalive.
 
   /** Schedules a renewal a third of the TTL after the last renewing command, or after a backoff if one failed. */
-  private void keepAlive(int failures) {
+  void keepAlive(int failures) {
     AtomicBoolean done = new AtomicBoolean();
     Runnable due = () -> {
       if (done.getAndSet(true) || hasEnded()) {
@@ -307,14 +301,21 @@ public final class Session {
     lock();
     try {
       double jitter = 0.9 + 0.2 * random.nextDouble();
-      return renewedAt + (long) (ttl / 3 * jitter) - clock.now();
+      return renewedAt + (long) (renewalInterval() * jitter) - clock.now();
     } finally {
       unlock();
     }
   }
 
-  private void renew(int failures) {
-    long maxTimeout = Math.max(100_000_000, ttl / 6);
+  long renewalInterval() {
+    return ttl / 3;
+  }
+
+  CallKind renewalKind() {
+    return CallKind.renewal(Math.max(100_000_000, ttl / 6));
+  }
+
+  void renew(int failures) {
     RenewSessionRequest request;
     lock();
     try {
@@ -322,7 +323,7 @@ public final class Session {
     } finally {
       unlock();
     }
-    rpc.attempt(CallKind.renewal(maxTimeout), Method.RENEW_SESSION, request, (response, failure) -> {
+    rpc.attempt(renewalKind(), Method.RENEW_SESSION, request, (response, failure) -> {
       renewalFailure = failure;
       if (failure != null) {
         onCallFailure(failure);
@@ -343,6 +344,9 @@ public final class Session {
   }
 
   // Termination.
+
+  /** Called under the lock when a hold is released or lost. */
+  void onHoldEnded() {}
 
   /** Ends the session because its local deadline has passed. The caller must hold the lock. */
   void expire() {
@@ -453,7 +457,7 @@ public final class Session {
     return closeAtServer(false, timeout);
   }
 
-  private CompletableFuture<Void> closeAtServer(boolean abandon, long timeout) {
+  CompletableFuture<Void> closeAtServer(boolean abandon, long timeout) {
     CloseSessionRequest request =
         CloseSessionRequest.newBuilder().setSessionId(id).setAbandon(abandon).build();
     CompletableFuture<Void> closed = new CompletableFuture<>();

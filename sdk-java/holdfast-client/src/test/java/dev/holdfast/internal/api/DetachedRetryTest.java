@@ -65,6 +65,16 @@ class DetachedRetryTest {
     return node.requests.stream().map(r -> (AcquireRequest) r).toList();
   }
 
+  /** HF-11.41: an older server ignores the numbering. */
+  @Test
+  void grantWithoutSlotsIsReleased() {
+    respond(Method.ACQUIRE, outcome(Outcome.OUTCOME_GRANTED));
+    respond(Method.RELEASE, ReleaseResponse.getDefaultInstance());
+    assertFails(Reason.INTERNAL,
+        () -> client.acquireDetached(client.numberedSemaphore("a", 2), DetachedOptions.defaults()));
+    assertEquals(7, ((ReleaseRequest) node.requests.get(1)).getGrantId());
+  }
+
   /** HF-4.12: the server cancels a wait when its connection breaks. */
   @Test
   void waitIsResubmittedAfterDisconnect() {

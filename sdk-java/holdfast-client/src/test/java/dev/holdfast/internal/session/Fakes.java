@@ -241,7 +241,7 @@ public final class Fakes {
           .setStamp(Stamp.newBuilder().setIndex(1).setTimeMs(1000))
           .setDeadlines(Deadlines.newBuilder().setSessionMs(1000 + ttlSeconds * 1000))
           .setCluster(CLUSTER).build();
-      session = new Session(new Session.Setup(server, time, time, "", ttlSeconds * SECOND, margin,
+      session = new Session(new Session.Setup(server, new SessionLock(), time, time, "", ttlSeconds * SECOND, margin,
           Runnable::run, losses::add), new RpcClient.Response<>(opened, time.now(), tripNanos, server));
       session.start();
       time.runDue();

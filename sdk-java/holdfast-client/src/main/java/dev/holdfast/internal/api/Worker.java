@@ -1,0 +1,94 @@
+package dev.holdfast.internal.api;
+
+import dev.holdfast.Election;
+import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.LostException;
+import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.Log;
+import java.io.InterruptedIOException;
+import java.nio.channels.ClosedByInterruptException;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * A thread that runs the program's task in the block of a handle (HF-11.5), and is interrupted when the handle is lost.
+ * It does not release the handle. Thread-safe.
+ */
+final class Worker {
+  /** Completes when the task has returned or thrown. It never fails. */
+  final CompletableFuture<Void> done = new CompletableFuture<>();
+  private final TrackedHandle tracked;
+  private final Thread thread;
+  private final AtomicBoolean stopped = new AtomicBoolean();
+  private volatile Throwable failure;
+  private volatile boolean failedWhileStopping;
+
+  private Worker(TrackedHandle tracked, Election.Task task) {
+    this.tracked = tracked;
+    thread = new Thread(() -> run(task), "holdfast " + tracked.handle.hold.name);
+  }
+
+  static Worker start(TrackedHandle tracked, Election.Task task) {
+    Worker worker = new Worker(tracked, task);
+    try {
+      worker.thread.start();
+    } catch (OutOfMemoryError e) { // the process has reached its limit of threads
+      worker.failure = e;
+      worker.done.complete(null);
+    }
+    tracked.handle.lost().thenRun(worker::stop);
+    return worker;
+  }
+
+  private void run(Election.Task task) {
+    HandleImpl handle = tracked.handle;
+    ThreadHandles inside = handle.owner().core.threadState().handles;
+    inside.add(handle);
+    try {
+      if (!stopped.get()) {
+        handle.check();
+        task.run(tracked);
+      }
+    } catch (Throwable e) {
+      failedWhileStopping = stopped.get() || isLost();
+      failure = failedWhileStopping && isCancellation(e) ? null : e;
+    } finally {
+      inside.remove(handle, false); // the handle's listeners refer to this thread, whose state would never be collected
+      done.complete(null);
+    }
+  }
+
+  /** Interrupts the task once. Its cleanup must be able to block. */
+  void stop() {
+    if (!stopped.getAndSet(true)) {
+      thread.interrupt();
+    }
+  }
+
+  boolean isLost() {
+    return tracked.handle.loss() != null;
+  }
+
+  /** Returns what the task threw, or null if it returned or merely passed on its cancellation. */
+  Throwable failure() {
+    return failure;
+  }
+
+  boolean failedWhileStopping() {
+    return failedWhileStopping;
+  }
+
+  /** Logs a failure that is not reported to the caller. */
+  void logFailure() {
+    if (failure != null) {
+      Log.async(System.Logger.Level.WARNING, "the task for " + tracked.handle.hold.name + " failed", failure);
+    }
+  }
+
+  private static boolean isCancellation(Throwable thrown) {
+    return Runner.causes(thrown).anyMatch(e -> e instanceof InterruptedException || e instanceof InterruptedIOException
+        || e instanceof ClosedByInterruptException || e instanceof CancellationException || e instanceof LostException
+        || e instanceof HoldfastException known && known.reason() == Reason.CANCELLED);
+  }
+}
