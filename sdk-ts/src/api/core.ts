@@ -1,6 +1,6 @@
 /**
  * The implementation behind the public classes. It owns the router and the current session, and
- * turns acquires, conversions and releases into session operations.
+ * turns acquires and releases into session operations.
  */
 import { create } from "@bufbuild/protobuf";
 
@@ -12,11 +12,10 @@ import { Deadline, raceAbort, sleep } from "../platform/abort.js";
 import { type AsyncContext, newNonce, type Platform } from "../platform/platform.js";
 import { ProcessRef } from "../platform/timers.js";
 import { durationToProto } from "../protoconv.js";
-import { isDowngrade, isUpgrade } from "../session/downgrade.js";
 import { SessionOpener } from "../session/opener.js";
-import { acquireOp, convertOp, renewOp } from "../session/requests.js";
+import { acquireOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
-import type { Hold, Op } from "../session/state.js";
+import type { Hold } from "../session/state.js";
 import type { TraceContext } from "../telemetry.js";
 import { ClusterCheck } from "../transport/cluster_check.js";
 import { Credentials } from "../transport/credentials.js";
@@ -26,12 +25,12 @@ import { backoff } from "../transport/retry.js";
 import { Router } from "../transport/router.js";
 import { Transport } from "../transport/transport.js";
 import { RedirectPolicy } from "../transport/trust.js";
-import { type Claim, formatClaims, type Mode } from "../types.js";
+import { type Claim, formatClaims } from "../types.js";
 import type { HandleRef } from "./abandoned.js";
 import { BlockedWaits } from "./blocked.js";
 import type { DeclarationScope } from "./declaration.js";
 import { HandleImpl } from "./handle.js";
-import type { AcquireOptions, ConvertOptions, Handle, RenewOptions, Scope } from "./interfaces.js";
+import type { AcquireOptions, Handle, Scope } from "./interfaces.js";
 import {
   type CloseOptions,
   closeTimeout,
@@ -41,11 +40,11 @@ import {
   shortTtlWarning,
   type WaitParams,
 } from "./options.js";
-import { continuesWork, conversionParents, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
+import { continuesWork, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
 import { awaitPause, openWithinLimit } from "./pause.js";
 import type { AcquireSpec } from "./scope.js";
 import { HeldHandles, isUnsettled, settle } from "./shutdown.js";
-import { acrossSessions, awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
+import { acrossSessions, awaitOutcome, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
 const MIN_RELEASE_TIMEOUT_MS = 5000;
@@ -419,81 +418,5 @@ export class Core {
   /** Runs `fn` outside any scope, so that event listeners do not inherit the current task's locks. */
   runOutsideScope(fn: () => void): void {
     this.scope.run(undefined, () => this.declared.run(undefined, fn));
-  }
-
-  async renew(handle: Handle, options: RenewOptions): Promise<void> {
-    handle.check();
-    const { session, tokenSources } = handle.hold;
-    const leased = tokenSources.filter((parent) => parent.leaseDeadline > 0 && !parent.released);
-    const renewals = [handle.hold, ...leased].map(async (hold) => {
-      const op = renewOp(hold, hold === handle.hold ? resolveWait(options) : {});
-      if (hold === handle.hold) op.trace = handle.span?.trace;
-      session.batcher.submit(op);
-      await awaitOutcome(this, session, op, { hasWaitLimit: true, waitMs: 0 }, [options.signal]);
-      if (op.error !== undefined && handle.lost === undefined && !hold.released) throw op.error;
-    });
-    await Promise.all(renewals);
-    handle.check();
-  }
-
-  /**
-   * Changes the mode of one claim. Conversions of a hold are serialized: each waits for the outcome
-   * of the previous one, even if that one was cancelled.
-   */
-  async convert(handle: Handle, name: string, mode: Mode | "drop", options: ConvertOptions): Promise<void> {
-    handle.check();
-    const wait = resolveWait(options);
-    const { hold } = handle;
-    const { session } = hold;
-    for (;;) {
-      await this.processRef.until(lockConversion(this, hold, name, wait));
-      let op: Op;
-      try {
-        handle.check();
-        const target = hold.conversionTarget(name, mode);
-        if (target === undefined) {
-          hold.unlockConversion();
-          return;
-        }
-        const parents = target === "drop" ? [] : conversionParents(this, handle, { name, mode: target }, options.parent);
-        op = convertOp(hold, name, target, wait, parents);
-        op.trace = handle.span?.trace;
-        op.previousMode = hold.mode(name) ?? op.previousMode;
-        if (mode !== "drop" && mode !== target) op.downgradeTo = mode;
-        hold.converting = true;
-        hold.reentered = false;
-        session.batcher.submit(op);
-        if (isDowngrade(op) && !isUpgrade(op)) session.downgrades.begin(hold.id);
-      } catch (e) {
-        hold.unlockConversion();
-        throw e;
-      }
-      await awaitOutcome(this, session, op, wait, [wait.signal]);
-      if (op.downgrade !== undefined) {
-        // SIX covers the requested mode, so the call has succeeded even if the downgrade finishes
-        // in the background.
-        const deadline = new Deadline(this.config.callTimeoutMs, [wait.signal]);
-        await this.processRef.until(waitForCompletion(op.downgrade, deadline));
-        deadline.dispose();
-      }
-      if (op.error === undefined || hold.lost !== undefined) {
-        handle.check();
-        return;
-      }
-      if (op.error.reason === "SELF_DEADLOCK") throw selfDeadlock(handle.claims, []);
-      if (!reachedWaitLimit(op.error) || wait.hasWaitLimit) throw op.error;
-    }
-  }
-
-  /**
-   * Converts every claim to `mode`. A claim that is already exclusive is still converted while
-   * another conversion is pending, because that one may downgrade it.
-   */
-  async convertAll(handle: Handle, mode: Mode, options: ConvertOptions): Promise<void> {
-    for (const c of handle.claims) {
-      const mayRollBack = mode === "exclusive" && handle.hold.conversionLocked;
-      if (c.mode !== mode || mayRollBack) await this.convert(handle, c.name, mode, options);
-    }
-    handle.check();
   }
 }

@@ -11,18 +11,15 @@ import { HandleRef } from "./abandoned.js";
 import type { Declaration } from "./declaration.js";
 import { LostEvent } from "./handle_events.js";
 import type { ConvertOptions, Handle, Owner, RenewOptions } from "./interfaces.js";
-import { checkMode, type Config } from "./options.js";
+import { checkMode } from "./options.js";
 import * as schemas from "./schemas.js";
-import { type LockCore, within } from "./scope.js";
+import { within } from "./scope.js";
+import { convert, convertAll, renew, type UpdateCore } from "./updates.js";
 
 /** The part of `Core` that handles use. `Core` documents the members. */
-interface HandleCore extends LockCore {
-  readonly config: Config;
+interface HandleCore extends UpdateCore {
   readonly platform: Platform;
   release(handle: Handle): Promise<void>;
-  renew(handle: Handle, options: RenewOptions): Promise<void>;
-  convert(handle: Handle, name: string, mode: Mode | "drop", options: ConvertOptions): Promise<void>;
-  convertAll(handle: Handle, mode: Mode, options: ConvertOptions): Promise<void>;
   runOutsideScope(fn: () => void): void;
   forget(ref: HandleRef): void;
 }
@@ -232,23 +229,23 @@ export class HandleImpl extends EventTarget implements Handle {
   }
 
   async renew(options: RenewOptions = {}): Promise<void> {
-    await this.#core.renew(this, checkOptions(options, schemas.RENEW));
+    await renew(this.#core, this, checkOptions(options, schemas.RENEW));
   }
 
   async upgrade(options: ConvertOptions = {}): Promise<void> {
-    await this.#core.convertAll(this, "exclusive", checkOptions(options, schemas.CONVERT));
+    await convertAll(this.#core, this, "exclusive", checkOptions(options, schemas.CONVERT));
   }
 
   async downgrade(): Promise<void> {
-    await this.#core.convertAll(this, "shared", {});
+    await convertAll(this.#core, this, "shared", {});
   }
 
   async convert(name: string, mode: Mode, options: ConvertOptions = {}): Promise<void> {
-    await this.#core.convert(this, name, checkMode(mode), checkOptions(options, schemas.CONVERT));
+    await convert(this.#core, this, name, checkMode(mode), checkOptions(options, schemas.CONVERT));
   }
 
   async drop(name: string): Promise<void> {
-    await this.#core.convert(this, name, "drop", {});
+    await convert(this.#core, this, name, "drop", {});
   }
 
   within<T>(fn: () => PromiseLike<T>): Promise<T>;
