@@ -13,6 +13,7 @@ export const SERVER_REASONS = [
   "LOCK_ORDER_VIOLATED",
   "DECLARATION_VIOLATED",
   "SELF_DEADLOCK",
+  "PARENT_LOST",
   "COMPACTED",
   "SESSION_NOT_FOUND",
   "NOT_LEADER",
@@ -51,7 +52,7 @@ export const CLIENT_REASONS = ["UNAVAILABLE", "CIRCUIT_OPEN", "FORKED", "REDIREC
  * - `CIRCUIT_OPEN`: the circuit breakers of all endpoints are open.
  * - `FORKED`: a response came from a different cluster or an older epoch.
  * - `REDIRECT_REFUSED`: the namespace is in a cluster whose endpoints are not trusted or lack TLS.
- * - `LOST`, `RELEASED`: the handle no longer holds its lock.
+ * - `LOST`, `RELEASED`: the handle no longer holds its lock. The server's `PARENT_LOST` is also reported as `LOST`.
  * - `CLOSED`: the client is closed.
  */
 export type Reason =
@@ -190,6 +191,11 @@ export function isRetryable(e: unknown): e is HoldfastError {
 /** Reports whether a request failed because its namespace is leaving the cluster (HF-11.31). */
 export function endedByMove(e: unknown): boolean {
   return HoldfastError.is(e, "SESSION_EXPIRED") && e.ended === "MOVED";
+}
+
+/** Reports whether a call on a grant failed because the grant or its session has ended. */
+export function grantEnded(e: unknown): e is HoldfastError {
+  return HoldfastError.is(e, "NOT_HOLDER", "SESSION_EXPIRED", "SESSION_NOT_FOUND");
 }
 
 /** Reports whether `e` is an outcome that a request gets when its wait limit expires. */

@@ -69,14 +69,15 @@ export function modeFromProto(mode: types.Mode): Mode {
 }
 
 export function claimsToProto(claims: readonly Claim[]): types.Claim[] {
-  return claims.map((c) => create(types.ClaimSchema, { ...c, mode: MODES_TO_PROTO[c.mode] }));
+  return claims.map((c) => create(types.ClaimSchema, { ...c, mode: MODES_TO_PROTO[c.mode], slots: [...(c.slots ?? [])] }));
 }
 
 export function claimsFromProto(claims: readonly types.Claim[]): Claim[] {
-  return claims.map(({ name, mode, permits, take }) => ({
+  return claims.map(({ name, mode, permits, take, numbered, slots }) => ({
     name,
     mode: modeFromProto(mode),
     ...(take > 0 && { permits, take }),
+    ...(numbered && { numbered, slots }),
   }));
 }
 

@@ -2,18 +2,31 @@
 export type { Admin } from "./api/admin.js";
 export type { Declaration } from "./api/declaration.js";
 export type { Election } from "./api/election.js";
+export type { Group } from "./api/group.js";
+export type { ItemHandle, Pool } from "./api/pool.js";
 export { HoldfastError, LostError } from "./errors.js";
 export type { LostReason, Reason } from "./errors.js";
 export { LostEvent } from "./api/handle_events.js";
 export type { HandleEvents } from "./api/handle_events.js";
-export type { AcquireOptions, ConvertOptions, Handle, Lock, Owner, RenewOptions, Semaphore } from "./api/interfaces.js";
+export type {
+  AcquireOptions,
+  BorrowedGrant,
+  ConvertOptions,
+  Handle,
+  Lock,
+  Owner,
+  RenewOptions,
+  Semaphore,
+} from "./api/interfaces.js";
 export type { Logger } from "./logger.js";
 export { escapeSegment } from "./names.js";
 export type {
   CampaignOptions,
+  CancelOptions,
   ClientOptions,
   CloseOptions,
   DetachedOptions,
+  GroupOptions,
   ListOptions,
   ReadOptions,
   SemaphoreOptions,

@@ -47,6 +47,10 @@ export interface Claim {
   readonly permits?: number;
   /** For a semaphore, the number of permits that is requested or held. */
   readonly take?: number;
+  /** For a semaphore, whether the permits are numbered (HF-27.10). */
+  readonly numbered?: boolean;
+  /** For numbered permits, the slots that a grant holds, in ascending order, or those that a request prefers. */
+  readonly slots?: readonly number[];
 }
 
 /** A request that the holder finish its work and release its lock (HF-11.27). */
@@ -268,7 +272,9 @@ export interface Explanation {
 
 /** The leader of an election. */
 export interface Leader {
-  /** The value that the leader passed to `campaign`. */
+  /** Whether `observe` reports that there is no leader any more. The other fields are then empty or 0. */
+  readonly vacant: boolean;
+  /** The value that the leader passed to `campaign`, `lead` or `proclaim`. */
   readonly value: string;
   /** The leader's fencing token, which increases with each new leader. */
   readonly token: bigint;

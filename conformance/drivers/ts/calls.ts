@@ -23,6 +23,7 @@ import {
   WatchKind,
 } from "./gen/holdfast/conformance/v1/driver_pb.js";
 import { blockerCells, eventRow, leaderRow, read, parseMode, formatMode, row } from "./rows.js";
+import { work, WorkFailure } from "./work.js";
 
 type Init<Schema extends DescMessage> = Exclude<MessageInitShape<Schema>, Message>;
 type Result = Init<typeof ResultSchema>;
@@ -39,13 +40,16 @@ interface Held {
 
 const UNSUPPORTED = "UNSUPPORTED";
 const EXTRAS = ["context", "context-cause", "worker", "unhandled", ...Object.keys(CLIENT_EXTRAS)];
-const FEATURES = ["deadline", "election", "explain", "run", "fence", "tls", "auth", ...EXTRAS];
+const FEATURES = ["deadline", "election", "pool", "group", "under", "explain", "run", "fence", "tls", "auth", ...EXTRAS];
 
 /** The objects created by earlier commands, keyed by the names that the runner assigned. */
 const clients = new Map<string, { client: web.Client; open: Open; owners: Map<string, node.Owner> }>();
 const handles = new Map<string, Held>();
 const handlesByTask = new Map<string, Held[]>();
 const declarations = new Map<string, node.Declaration>();
+const pools = new Map<string, node.Pool<string>>();
+/** The election objects of the Work commands that lead, by command ID. */
+const elections = new Map<bigint, node.Election>();
 const jobs = new Map<bigint, Job>();
 const guard = new Guard();
 let unhandled = 0;
@@ -59,8 +63,9 @@ for (const kind of ["unhandledRejection", "uncaughtException"]) {
 /** A queued or running command. It is registered on creation so that it can be cancelled before it starts. */
 export class Job {
   readonly controller = new AbortController();
-  proceed: () => void = () => undefined;
-  readonly proceeded = new Promise<void>((resolve) => (this.proceed = resolve));
+  proceed: (fail: boolean) => void = () => undefined;
+  /** Resolves to `Proceed.fail`. */
+  readonly proceeded = new Promise<boolean>((resolve) => (this.proceed = resolve));
 
   constructor(
     readonly id: bigint,
@@ -172,7 +177,18 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     return { ...result, attempts };
   },
   proceed: (p) => {
-    jobs.get(p.command)?.proceed();
+    jobs.get(p.command)?.proceed(p.fail);
+    return undefined;
+  },
+  work: async (w, { id, push, proceeded, controller: { signal } }) => {
+    const { client } = clients.get(w.client)!;
+    const election = client.election(w.name);
+    elections.set(id, election);
+    await work(w, { client, election, signal, proceeded, emit: (value) => push({ kind: EventKind.ROW, command: id, row: value }) });
+    return signal.aborted ? { reason: "CANCELLED" } : undefined;
+  },
+  proclaim: async (p, { controller: { signal } }) => {
+    await (handles.get(p.handle)?.election ?? elections.get(p.command))!.proclaim(p.value, { signal });
     return undefined;
   },
   fence: (f) => {
@@ -209,7 +225,7 @@ async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
   const election = a.campaign ? client.election(a.claims[0]!.name) : undefined;
   const acquireHandle = async (): Promise<node.Handle | undefined> => {
     if (election !== undefined) return await election.campaign(a.metadata, options);
-    const lock = lockOf(client, a.claims, a.reentrant);
+    const lock = a.items.length > 0 ? poolOf(client, a) : lockOf(client, a.claims, a.reentrant);
     return await (a.try ? lock.tryAcquire(options) : lock.acquire(options));
   };
   const taskHandles = handlesByTask.get(job.line) ?? [];
@@ -243,6 +259,13 @@ function openBlock(handle: node.Handle): AsyncResource {
   return block!;
 }
 
+function poolOf(client: web.Client, a: Acquire): node.Pool<string> {
+  const { name } = a.claims[0]!;
+  const key = `${a.client} ${name}`;
+  if (!pools.has(key)) pools.set(key, client.pool(name, a.items));
+  return pools.get(key)!;
+}
+
 function declarationOf(client: web.Client, a: Acquire): node.Declaration | undefined {
   const key = `${a.client} ${a.job}`;
   if (a.job !== "" && !declarations.has(key)) declarations.set(key, client.declare([lockOf(client, a.declared)]));
@@ -264,8 +287,8 @@ function forwardEvents(name: string, handle: node.Handle, { push }: Job): void {
 
 function lockOf(client: node.Client | web.Client, claims: readonly Claim[], reentrant = false): node.Lock {
   return client.lockAll(
-    claims.map(({ name, mode, permits, take }) => {
-      if (take > 0) return client.semaphore(name, { permits: permits || undefined, take });
+    claims.map(({ name, mode, permits, take, numbered, preferSlots }) => {
+      if (take > 0) return client.semaphore(name, { permits: permits || undefined, take, numbered, preferSlots });
       const lock = reentrant && "reentrantLock" in client ? client.reentrantLock(name) : client.lock(name);
       return lock.mode(parseMode(mode));
     }),
@@ -286,7 +309,9 @@ function handleState(handle: node.Handle): Init<typeof HandleSchema> {
     token,
     grantId,
     sessionId,
-    claims: handle.claims.map((claim) => ({ ...claim, mode: formatMode(claim.mode) })),
+    claims: handle.claims.map(({ name, mode, permits = 0, take = 0 }) => ({ name, mode: formatMode(mode), permits, take })),
+    slots: [...handle.slots],
+    item: "item" in handle ? String(handle.item) : "",
     releaseCause: handle.releaseRequest?.cause ?? "",
     releaseReason: handle.releaseRequest?.reason ?? "",
     revokeInMs: Math.floor(handle.releaseRequest?.revokeInMs ?? 0),
@@ -296,7 +321,6 @@ function handleState(handle: node.Handle): Init<typeof HandleSchema> {
   };
 }
 
-/** Converts an exception into a command result. */
 function credentialOptions(open: Open): Partial<node.NodeClientOptions> {
   const { authToken, authTokenFile, authCallbackFile, caFile, certFile, keyFile } = open;
   const callback = async (): Promise<node.AuthToken> => {
@@ -311,7 +335,9 @@ function credentialOptions(open: Open): Partial<node.NodeClientOptions> {
   };
 }
 
+/** Converts an exception into a command result. */
 function errorResult(e: unknown): Result {
+  if (e instanceof WorkFailure) return { reason: "FAILED", message: e.message };
   if (e instanceof StaleError) return { reason: "STALE", message: e.message };
   if (!(e instanceof node.HoldfastError)) return { reason: "not a HoldfastError", message: String(e) };
   const { reason, message, field, limit, position, unavailable } = e;

@@ -46,6 +46,10 @@ export async function read(client: Client, l: Look, signal: AbortSignal): Promis
       const leader = await client.election(name).leader({ stale, signal });
       return leader === undefined ? [] : [leaderRow(leader)];
     }
+    case LookKind.CANDIDATES: {
+      const values = await client.election(name).candidates({ stale, signal });
+      return values.map((value, i) => row({ what: "candidate", value, position: i + 1 }));
+    }
     default:
       return [row({ what: "session", session: await client.sessionId() })];
   }
@@ -100,8 +104,8 @@ export function blockerCells({ kind, name, mode, sessionId, grantId }: Blocker):
   return { kind, name, mode: formatMode(mode), session: sessionId, grant: grantId };
 }
 
-export function leaderRow({ value, token, sessionId: session }: Leader): Row {
-  return row({ what: "leader", value, token, session });
+export function leaderRow({ value, token, sessionId: session, vacant }: Leader): Row {
+  return row({ what: "leader", value, token, session, vacant });
 }
 
 export function eventRow(e: LockEvent): Row {

@@ -1,6 +1,7 @@
 /** The public client. */
 import { create } from "@bufbuild/protobuf";
 
+import { invalidArgument } from "../errors.js";
 import { ExplainWaitRequestSchema } from "../gen/holdfast/v1/lock_pb.js";
 import { asyncDispose } from "../platform/dispose.js";
 import type { Claim, DetachedGrant, Explanation, LockEvent, LockInfo, SessionInfo } from "../types.js";
@@ -10,13 +11,16 @@ import type { Core } from "./core.js";
 import { Declaration } from "./declaration.js";
 import * as detached from "./detached.js";
 import { Election } from "./election.js";
-import type { AcquireOptions, Lock, Owner, Semaphore } from "./interfaces.js";
+import { Group } from "./group.js";
+import type { AcquireOptions, BorrowedGrant, Lock, Owner, Semaphore } from "./interfaces.js";
 import { isLock, LockImpl } from "./lock.js";
 import {
   type CampaignOptions,
+  type CancelOptions,
   checkMode,
   type CloseOptions,
   type DetachedOptions,
+  type GroupOptions,
   type ListOptions,
   mergeOptions,
   type ReadOptions,
@@ -24,9 +28,12 @@ import {
   type WatchOptions,
 } from "./options.js";
 import { OwnerImpl } from "./owner.js";
+import { Pool } from "./pool.js";
 import * as reads from "./reads.js";
 import { run } from "./run.js";
 import * as schemas from "./schemas.js";
+import { type BlockArguments, blockArguments } from "./scope.js";
+import { under } from "./under.js";
 
 /**
  * A client for one namespace of one cluster. Create it with `createClient` and share it between
@@ -59,9 +66,33 @@ export class Client implements AsyncDisposable {
    * throws `PERMITS_MISMATCH` if the name's current users or the policy specify another total.
    */
   semaphore(name: string, options: SemaphoreOptions = {}): Semaphore {
-    const { permits, take = 1, ...defaults } = checkOptions(options, schemas.SEMAPHORE);
-    const claim: Claim = { name, mode: "intention-exclusive", take, ...(permits !== undefined && { permits }) };
+    const { permits, take = 1, numbered, preferSlots, ...defaults } = checkOptions(options, schemas.SEMAPHORE);
+    if (preferSlots?.length && !numbered) throw invalidArgument("preferSlots", "requires numbered: true");
+    const claim: Claim = {
+      name,
+      mode: "intention-exclusive",
+      take,
+      ...(permits !== undefined && { permits }),
+      ...(numbered && { numbered, slots: [...(preferSlots ?? [])] }),
+    };
     return new LockImpl(this.#core, [claim], defaults);
+  }
+
+  /**
+   * Returns a pool that gives each of `items` to one holder at a time, without contacting the server. All users of
+   * `name` must list the same items in the same order. `defaults` apply to each of its acquires.
+   */
+  pool<T>(name: string, items: readonly T[], defaults: AcquireOptions = {}): Pool<T> {
+    return new Pool(this.#core, name, items, checkOptions(defaults, schemas.ACQUIRE));
+  }
+
+  /**
+   * Returns a group whose members divide `partitions` (1 to 4,096) among themselves, without contacting the server.
+   * It uses the locks below `name`.
+   */
+  group(name: string, partitions: number, options: GroupOptions = {}): Group {
+    const { member = this.#core.platform.metadata ?? "" } = checkOptions(options, schemas.GROUP);
+    return new Group(this.#core, name, partitions, member);
   }
 
   /**
@@ -142,6 +173,26 @@ export class Client implements AsyncDisposable {
    */
   async releaseDetached(ref: string): Promise<number> {
     return await detached.release(this.#core, ref);
+  }
+
+  /**
+   * Runs a function under a grant that another process acquired, such as an earlier step of a pipeline, and keeps the
+   * grant renewed meanwhile. It never releases the grant. `ref` is a {@link DetachedGrant.ref} or the output of
+   * `holdfast acquire`.
+   *
+   * The function is the grant's block, as in `using`. The grant's `signal` is aborted when the grant is lost or the
+   * `signal` option is aborted. A revocation is noticed at the next renewal, within 10 s (HF-11.47).
+   *
+   * @throws `LostError` if the grant has ended, without calling the function, or if it was lost before the function
+   * returned.
+   */
+  under<T>(ref: string, fn: (grant: BorrowedGrant) => T | Promise<T>): Promise<T>;
+  under<T>(ref: string, options: CancelOptions, fn: (grant: BorrowedGrant) => T | Promise<T>): Promise<T>;
+  async under<T>(ref: string, ...args: BlockArguments<CancelOptions, (grant: BorrowedGrant) => T | Promise<T>>): Promise<T> {
+    checkValue("ref", ref, STRING);
+    const [options, fn] = blockArguments("under(ref, options, fn)", args);
+    const { signal } = checkOptions(options, schemas.CANCELLABLE);
+    return await this.#core.processRef.until(under(this.#core, ref.trim(), signal, fn));
   }
 
   /** Returns the election that uses the lock `name`, without contacting the server. */

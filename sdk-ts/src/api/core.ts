@@ -15,7 +15,7 @@ import { durationToProto } from "../protoconv.js";
 import { SessionOpener } from "../session/opener.js";
 import { acquireOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
-import type { Hold } from "../session/state.js";
+import type { Hold, SessionContext } from "../session/state.js";
 import type { TraceContext } from "../telemetry.js";
 import { ClusterCheck } from "../transport/cluster_check.js";
 import { Credentials } from "../transport/credentials.js";
@@ -40,10 +40,11 @@ import {
   shortTtlWarning,
   type WaitParams,
 } from "./options.js";
-import { continuesWork, listGrants, place, type Placement, selfDeadlock } from "./ownership.js";
+import { continuesWork, listGrants, parentLost, place, type Placement, selfDeadlock } from "./ownership.js";
 import { awaitPause, openWithinLimit } from "./pause.js";
 import type { AcquireSpec } from "./scope.js";
 import { HeldHandles, isUnsettled, settle } from "./shutdown.js";
+import { missingSlots } from "./slots.js";
 import { acrossSessions, awaitOutcome, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
@@ -187,15 +188,7 @@ export class Core {
       (s, callSignal) => s.session.openSession(request, { signal: callSignal }),
       signal,
     );
-    const session = new Session(response, timing, {
-      platform: this.platform,
-      transport,
-      log: this.log,
-      namespace: config.namespace,
-      ttlMs: config.ttlMs,
-      marginMs: config.safetyMarginMs,
-      onLoss: (hold) => hold.lost && config.telemetry?.lost(hold.lost.lostReason),
-    });
+    const session = new Session(response, timing, this.sessionContext(transport));
     for (const old of this.#sessions) {
       if (old.ended !== undefined) void old.abandoning.then(() => this.#sessions.delete(old));
     }
@@ -204,6 +197,13 @@ export class Core {
     this.#removeExitHook ??= this.platform.onExit?.(() => this.#onExit());
     session.start();
     return session;
+  }
+
+  /** Returns the dependencies and settings of a session in the cluster that `transport` reaches. */
+  sessionContext(transport: Transport): SessionContext {
+    const { namespace, ttlMs, safetyMarginMs: marginMs, telemetry } = this.config;
+    const onLoss = (hold: Hold): void => hold.lost && telemetry?.lost(hold.lost.lostReason);
+    return { platform: this.platform, transport, log: this.log, namespace, ttlMs, marginMs, onLoss };
   }
 
   /** The program may resume while cancels settle, so its locks are then released only when it has finished again. */
@@ -275,6 +275,11 @@ export class Core {
       this.#removeExitHook?.();
       router.close();
     }
+  }
+
+  /** Makes a close wait for the handle of a borrowed grant, which needs the client's renewals. */
+  remember(ref: HandleRef): void {
+    this.#held.add(ref, undefined);
   }
 
   /** Records that a handle was released or lost. */
@@ -373,9 +378,15 @@ export class Core {
       }
       if (reachedWaitLimit(op.error) && !wait.hasWaitLimit) continue;
       if (op.error?.reason === "SELF_DEADLOCK") throw selfDeadlock(claims, enclosing);
+      if (op.error?.reason === "PARENT_LOST") throw parentLost(op.error, parents);
       if (op.error !== undefined) throw op.error;
       const { hold } = op;
       if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`);
+      const unnumbered = hold.lost === undefined ? missingSlots(claims, hold.claims) : undefined;
+      if (unnumbered !== undefined) {
+        await this.#release(hold, trace).catch(() => undefined); // the release continues in the background
+        throw unnumbered;
+      }
       hold.inheritFrom(parents.filter((parent, i) => hold.token === parent.token || hold.token === tokens[i]));
       return hold;
     }

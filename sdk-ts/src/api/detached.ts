@@ -17,6 +17,7 @@ import { backoff } from "../transport/retry.js";
 import type { Claim, DetachedGrant, GrantInfo } from "../types.js";
 import type { Core } from "./core.js";
 import { checkDuration, type DetachedOptions, requestTimeout, resolveWait } from "./options.js";
+import { missingSlots } from "./slots.js";
 
 /**
  * Acquires a detached grant.
@@ -55,11 +56,11 @@ export async function acquire(core: Core, claims: readonly Claim[], options: Det
       op.waitDeadline = waitDeadline;
     }
   });
-  try {
-    return await granted;
-  } catch (e) {
-    throw effect.toError(e);
-  }
+  const grant = await granted.catch((e: unknown) => Promise.reject(effect.toError(e)));
+  const unnumbered = missingSlots(claims, grant.claims);
+  if (unnumbered === undefined) return grant;
+  await release(core, grant.ref).catch(() => undefined); // the grant otherwise expires
+  throw unnumbered;
 }
 
 /** Sends one logical acquire. Transport retries reuse its nonce. */

@@ -128,6 +128,10 @@ export class HandleImpl extends EventTarget implements Handle {
     return this.hold.claims;
   }
 
+  get slots(): readonly number[] {
+    return this.hold.claims.find((claim) => claim.numbered)?.slots ?? [];
+  }
+
   get token(): bigint {
     return this.hold.token;
   }

@@ -96,6 +96,9 @@ export interface Handle extends EventTarget, AsyncDisposable {
   /** The names currently held, with their modes. */
   readonly claims: readonly Claim[];
 
+  /** The slots of its numbered permits in ascending order, or empty. With several such claims, those of the first. */
+  readonly slots: readonly number[];
+
   /**
    * The fencing token. Send it with every access to the protected resource (see
    * `@holdfast/client/fence`). It is greater than that of every earlier grant, except that
@@ -115,7 +118,7 @@ export interface Handle extends EventTarget, AsyncDisposable {
   /**
    * A signal that is aborted when the handle is released, or when this lock or the lock of an
    * enclosing block or parent is lost. After a loss, its reason is a `LostError`. Inside `using`, it is also
-   * aborted when the enclosing `run` ends or loses a lock.
+   * aborted when the enclosing `run` ends or loses a lock. `lead`, `under` and a group abort it to stop their function.
    */
   readonly signal: AbortSignal;
 
@@ -244,6 +247,12 @@ export interface Handle extends EventTarget, AsyncDisposable {
   markReleased(): boolean;
 }
 
+/** The grant under which `client.under` runs a function. It is a `Handle` that cannot release or change its lock. */
+export type BorrowedGrant = Omit<
+  Handle,
+  "release" | "renew" | "upgrade" | "downgrade" | "convert" | "drop" | typeof asyncDispose
+>;
+
 /**
  * An explicit owner. All acquires that name it share its locks, wherever they run, so they do not exclude
  * each other (HF-11.5).
@@ -299,7 +308,7 @@ export interface Scope {
 }
 
 /** Options for acquiring a lock. Durations are in milliseconds. */
-export interface AcquireOptions extends ConvertOptions {
+export interface AcquireOptions extends Omit<ConvertOptions, "parent"> {
   /** Makes the grant expire after this time unless `handle.renew()` is called. Default: no lease. */
   leaseMs?: number | undefined;
   /** Makes the grant expire after this time regardless of renewals. Default: no limit. */
@@ -326,9 +335,9 @@ export interface AcquireOptions extends ConvertOptions {
   owner?: Owner | undefined;
   /**
    * Enters this handle: the request does not wait for it or its parents, but does wait for its other children
-   * (HF-11.5). It cannot be combined with `owner`. Default: none.
+   * (HF-11.5). It cannot be combined with `owner`. If it is lost, the acquire throws a `LostError`. Default: none.
    */
-  parent?: Handle | undefined;
+  parent?: Handle | BorrowedGrant | undefined;
 }
 
 /** Options for a mode conversion. They also apply to acquires. */

@@ -1,11 +1,11 @@
 /** Locks, where every session acquire starts. */
-import { HoldfastError, invalidArgument } from "../errors.js";
+import { HoldfastError } from "../errors.js";
 import type { Claim, Mode } from "../types.js";
-import { checkOptions, checkValue, FUNCTION, STRING } from "../validate.js";
+import { checkOptions, checkValue, STRING } from "../validate.js";
 import type { AcquireOptions, Handle, Lock } from "./interfaces.js";
 import { checkMode, mergeOptions } from "./options.js";
 import * as schemas from "./schemas.js";
-import { type LockCore, withLock } from "./scope.js";
+import { type BlockArguments, blockArguments, type LockCore, withLock } from "./scope.js";
 
 /** Implements `Lock`, which documents the members. */
 export class LockImpl implements Lock {
@@ -60,15 +60,8 @@ export class LockImpl implements Lock {
 
   using<T>(fn: (handle: Handle) => T | Promise<T>): Promise<T>;
   using<T>(options: AcquireOptions, fn: (handle: Handle) => T | Promise<T>): Promise<T>;
-  async using<T>(
-    first: AcquireOptions | ((handle: Handle) => T | Promise<T>),
-    second?: (handle: Handle) => T | Promise<T>,
-  ): Promise<T> {
-    if (typeof first === "function" && second !== undefined) {
-      throw invalidArgument("options", "must precede the function: using(options, fn)");
-    }
-    const [options, fn] = typeof first === "function" ? [{}, first] : [first, second!];
-    checkValue("fn", fn, FUNCTION);
+  async using<T>(...args: BlockArguments<AcquireOptions, (handle: Handle) => T | Promise<T>>): Promise<T> {
+    const [options, fn] = blockArguments("using(options, fn)", args);
     return await withLock(this.#core, this, this.#withDefaults(options), fn);
   }
 

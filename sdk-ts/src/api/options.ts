@@ -72,6 +72,21 @@ export interface SemaphoreOptions extends AcquireOptions {
   permits?: number | undefined;
   /** The number of permits that each acquire takes, all at once. Default: 1. */
   take?: number | undefined;
+  /** Gives each permit a slot, from 0, which `handle.slots` reports. `take` is then at most 64 (HF-27.10). Default: false. */
+  numbered?: boolean | undefined;
+  /** Up to 64 slots that numbered permits get if they are free, best first. Default: the lowest free slots. */
+  preferSlots?: readonly number[] | undefined;
+}
+
+/** Options for `group`. */
+export interface GroupOptions {
+  /** The text that is shown as the owner of this member's partitions. Default: program, host and PID, or the page's host. */
+  member?: string | undefined;
+}
+
+/** The options of a call that can only be cancelled. */
+export interface CancelOptions {
+  signal?: AbortSignal | undefined;
 }
 
 /** The options of a campaign, which is always a background acquire. */

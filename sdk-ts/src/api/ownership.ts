@@ -1,6 +1,8 @@
 /** Chooses the owner of each request, the grants that it enters and the grants that enclose it (HF-11.5). */
-import { HoldfastError, invalidArgument } from "../errors.js";
+import { HoldfastError, invalidArgument, LostError } from "../errors.js";
 import { NameSet } from "../names.js";
+import { lostReasonFromName } from "../protoconv.js";
+import { BorrowedSession } from "../session/borrowed.js";
 import type { Hold } from "../session/state.js";
 import { type Claim, formatClaims } from "../types.js";
 import type { AcquireGroup } from "./attempt.js";
@@ -24,7 +26,8 @@ export interface Placement {
 
 /** Places an acquire. The async context never grants entry: only `owner`, `parent` and a reentrant lock do. */
 export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec, options: AcquireOptions): Placement {
-  const { parent, background } = options;
+  const { background } = options;
+  const parent = options.parent as Handle | undefined; // a BorrowedGrant is a handle with a narrower type
   const owner = options.owner?.explicit;
   if (owner?.belongsTo(core) === false) throw invalidArgument("owner", "belongs to another client");
   checkParent(core, parent);
@@ -33,6 +36,7 @@ export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec,
     return { owner: new OwnerImpl(core), outer: [], earlier: [] };
   }
   if (owner && parent) throw invalidArgument("parent", "cannot be combined with owner");
+  if (parent?.lost !== undefined) throw parent.lost; // also after its block has released it (HF-11.48)
   const scope = activeScope(core);
   const blocks = runningBlocks(scope, (owner ?? parent?.owner)?.blocks);
   const enclosing = handlesOf(blocks);
@@ -99,6 +103,15 @@ export function selfDeadlock(claims: readonly Claim[], enclosing: readonly (Hand
   const lock = blocker === undefined ? "an enclosing lock" : `the enclosing lock on ${formatClaims(blocker.claims)}`;
   const message = `the request for ${formatClaims(claims)} would wait for ${lock}: ${hint}`;
   return new HoldfastError("SELF_DEADLOCK", message, { hint });
+}
+
+/** Converts `PARENT_LOST`, which refers to one of the borrowed `parents` (HF-5.6). */
+export function parentLost(e: HoldfastError, parents: readonly Hold[]): HoldfastError {
+  const [first, ...others] = parents.filter((parent) => parent.session instanceof BorrowedSession);
+  if (first === undefined) return e;
+  if (others.length === 0) first.markEndedByServer(e.ended);
+  const names = [first, ...others].map((parent) => parent.name).join(" or ");
+  return first.lost ?? new LostError(names, first.token, lostReasonFromName(e.ended), e.message);
 }
 
 /** Returns the grants that other owners hold through `handles`, within the server's limit if possible. */

@@ -1,4 +1,4 @@
-/** Read-only calls: lock state, paginated lists, watches and election leaders. */
+/** Read-only calls: lock state, paginated lists and watches. */
 import { create } from "@bufbuild/protobuf";
 
 import { HoldfastError, isRetryable } from "../errors.js";
@@ -14,7 +14,7 @@ import { eventFromProto, explanationFromProto, lockFromProto, sessionFromProto }
 import { READ } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
 import type { Transport } from "../transport/transport.js";
-import type { Explanation, Leader, LockEvent, LockInfo, SessionInfo } from "../types.js";
+import type { Explanation, LockEvent, LockInfo, SessionInfo } from "../types.js";
 import { checkOptions, checkValue, STRING } from "../validate.js";
 import type { Core } from "./core.js";
 import type { ListOptions, ReadOptions, WatchOptions } from "./options.js";
@@ -135,39 +135,5 @@ export async function* watch(
     throw deadline.toError(e, `watch ${prefix}`, undefined);
   } finally {
     deadline.dispose();
-  }
-}
-
-/** Returns the leader of an election, which is the outermost exclusive holder of its lock. */
-export async function leader(core: Core, name: string, options: ReadOptions): Promise<Leader | undefined> {
-  const info = await getLock(core, name, options);
-  const holders = info.holders.filter((holder) => holder.mode === "exclusive" && !holder.implied);
-  const h = holders.find((holder) => !holders.some((other) => holder.parentGrantIds.includes(other.grant.id)));
-  return h && { value: h.metadata, token: h.grant.token, sessionId: h.sessionId };
-}
-
-/** Watches an election's lock and rereads the leader whenever it may have changed. */
-export async function* observe(
-  core: Core,
-  name: string,
-  options: { signal?: AbortSignal | undefined },
-): AsyncGenerator<Leader, void, undefined> {
-  checkOptions(options, schemas.CANCELLABLE);
-  let lastToken = 0n;
-  for (;;) {
-    try {
-      for await (const e of watch(core, name, options)) {
-        const newer = (e.kind === "GRANTED" || e.kind === "CONVERTED") && e.token > lastToken;
-        if (e.kind !== "PROGRESS" && e.kind !== "MOVED" && !(newer && e.claims.some((c) => c.name === name))) continue;
-        const current = await leader(core, name, options);
-        if (current === undefined || current.token <= lastToken) continue;
-        lastToken = current.token;
-        yield current;
-      }
-    } catch (e) {
-      if (options.signal?.aborted) throw e;
-      // After missed events or an outage, restart the watch. Its first event triggers a new read.
-      if (!HoldfastError.is(e, "COMPACTED") && !(e instanceof HoldfastError && e.unavailable)) throw e;
-    }
   }
 }

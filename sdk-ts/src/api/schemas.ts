@@ -6,6 +6,7 @@ import type {
   ClientOptions,
   CloseOptions,
   DetachedOptions,
+  GroupOptions,
   ListOptions,
   ReadOptions,
   SemaphoreOptions,
@@ -16,6 +17,11 @@ const MILLISECONDS: Rule = { expected: "a number of milliseconds", accepts: (v) 
 const COUNT: Rule = {
   expected: "an integer from 1 to 1000000",
   accepts: (v) => typeof v === "number" && Number.isInteger(v) && v > 0 && v < 2 ** 31,
+};
+
+const SLOTS: Rule = {
+  expected: "an array of integers from 0 to 999999",
+  accepts: (v) => Array.isArray(v) && Array.from(v).every((slot) => slot === 0 || COUNT.accepts(slot)),
 };
 
 export const CLIENT: Schema<ClientOptions> = {
@@ -48,7 +54,7 @@ export const CONVERT: Schema<ConvertOptions> = {
   waitMs: MILLISECONDS,
   priority: INTEGER,
   onDeadlock: oneOf("abort-wait", "release-owner"),
-  parent: withMethods("a Handle", "within", "release"),
+  parent: withMethods("a Handle or a BorrowedGrant", "within", "check"),
   ...CANCELLABLE,
 };
 
@@ -69,8 +75,15 @@ export const TRY_ACQUIRE = omit(ACQUIRE, "waitMs");
 export const OWNER_LOCK = omit(ACQUIRE, "owner", "parent", "background");
 export const CAMPAIGN = omit(ACQUIRE, "owner", "parent", "background", "metadata");
 export const DETACHED: Schema<DetachedOptions> = { ...CAMPAIGN, metadata: STRING, ttlMs: MILLISECONDS, nonce: STRING };
-export const CLAIM: Schema<Claim> = { name: STRING, mode: STRING, permits: COUNT, take: COUNT };
-export const SEMAPHORE: Schema<SemaphoreOptions> = { ...ACQUIRE, permits: COUNT, take: COUNT };
+export const CLAIM: Schema<Claim> = { name: STRING, mode: STRING, permits: COUNT, take: COUNT, numbered: BOOLEAN, slots: SLOTS };
+export const SEMAPHORE: Schema<SemaphoreOptions> = {
+  ...ACQUIRE,
+  permits: COUNT,
+  take: COUNT,
+  numbered: BOOLEAN,
+  preferSlots: SLOTS,
+};
+export const GROUP: Schema<GroupOptions> = { member: STRING };
 export const RENEW: Schema<RenewOptions> = { leaseMs: MILLISECONDS, minHoldMs: MILLISECONDS, ...CANCELLABLE };
 export const REQUEST_RELEASE: Schema<{ revokeAfterMs: unknown }> = { revokeAfterMs: MILLISECONDS };
 export const READ: Schema<ReadOptions> = { stale: BOOLEAN, ...CANCELLABLE };

@@ -1,8 +1,9 @@
 /** Tracks the scopes that `using`, `within` and `run` open (HF-11.5). */
+import { invalidArgument } from "../errors.js";
 import type { AsyncContext } from "../platform/platform.js";
 import type { ProcessRef } from "../platform/timers.js";
 import type { Claim } from "../types.js";
-import { hasMethod } from "../validate.js";
+import { checkValue, FUNCTION, hasMethod } from "../validate.js";
 import type { AcquireOptions, Handle, Scope } from "./interfaces.js";
 import { checkEagerFunction, checkEagerResult } from "./lazy.js";
 
@@ -92,6 +93,21 @@ export function within<T>(core: LockCore, handle: Handle, fn: () => T | PromiseL
   return enter(core, scopeOf(handle, activeScope(core)), fn);
 }
 
+/** The arguments of a block helper: its function, which may follow options. */
+export type BlockArguments<Options, Fn> = [fn: Fn] | [options: Options, fn: Fn];
+
+/** Returns the options and the function of a block helper. `usage` shows their order in an error. */
+export function blockArguments<Options extends object, Fn>(usage: string, args: BlockArguments<Options, Fn>): [Options, Fn] {
+  const [first, second] = args;
+  if (typeof first === "function" && second !== undefined) {
+    throw invalidArgument("options", `must precede the function: ${usage}`);
+  }
+  const [options, fn] = typeof first === "function" ? [{}, first] : [first, second];
+  checkValue("fn", fn, FUNCTION);
+  checkEagerFunction(fn);
+  return [options as Options, fn as Fn];
+}
+
 /** Holds a lock while a function runs in its scope. */
 export async function withLock<T>(
   core: LockCore,
@@ -99,7 +115,6 @@ export async function withLock<T>(
   options: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
-  checkEagerFunction(fn);
   const handle = await core.acquire({ ...spec, block: true }, options);
   // If the enclosing `run` ends first, it aborts the signal but leaves the lock held until `fn`
   // ends.

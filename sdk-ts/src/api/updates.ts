@@ -2,14 +2,14 @@
 import { reachedWaitLimit } from "../errors.js";
 import { Deadline } from "../platform/abort.js";
 import { isDowngrade, isUpgrade } from "../session/downgrade.js";
-import { convertOp, renewOp } from "../session/requests.js";
+import { convertOp, metadataOp, renewOp } from "../session/requests.js";
 import type { Op } from "../session/state.js";
 import type { Mode } from "../types.js";
 import type { ConvertOptions, Handle, RenewOptions } from "./interfaces.js";
 import { type Config, resolveWait } from "./options.js";
 import { conversionParents, selfDeadlock } from "./ownership.js";
 import type { LockCore } from "./scope.js";
-import { awaitOutcome, lockConversion, waitForCompletion } from "./waiting.js";
+import { awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** The part of `Core` that updates use. */
 export interface UpdateCore extends LockCore {
@@ -20,7 +20,8 @@ export interface UpdateCore extends LockCore {
 export async function renew(core: UpdateCore, handle: Handle, options: RenewOptions): Promise<void> {
   handle.check();
   const { session, tokenSources } = handle.hold;
-  const leased = tokenSources.filter((parent) => parent.leaseDeadline > 0 && !parent.released);
+  // A parent in another session is borrowed, and `under` renews it.
+  const leased = tokenSources.filter((parent) => parent.leaseDeadline > 0 && !parent.released && parent.session === session);
   const renewals = [handle.hold, ...leased].map(async (hold) => {
     const op = renewOp(hold, hold === handle.hold ? resolveWait(options) : {});
     if (hold === handle.hold) op.trace = handle.span?.trace;
@@ -30,6 +31,18 @@ export async function renew(core: UpdateCore, handle: Handle, options: RenewOpti
   });
   await Promise.all(renewals);
   handle.check();
+}
+
+/** Replaces the metadata of a handle's grant (HF-5.7). */
+export async function setMetadata(core: UpdateCore, handle: Handle, metadata: string, signal?: AbortSignal): Promise<void> {
+  handle.check();
+  const { hold } = handle;
+  throwIfCancelled([signal], hold.name);
+  const op = metadataOp(hold, metadata);
+  op.trace = handle.span?.trace;
+  hold.session.batcher.submit(op);
+  await awaitOutcome(core, hold.session, op, { hasWaitLimit: true, waitMs: 0 }, [signal]);
+  if (op.error !== undefined) throw handle.lost ?? op.error;
 }
 
 /**

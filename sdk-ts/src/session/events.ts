@@ -19,7 +19,7 @@ import { HoldfastError } from "../errors.js";
 import { GetLockRequestSchema, type Lock, LockSchema } from "../gen/holdfast/v1/lock_pb.js";
 import { EventsRequestSchema, type EventsResponse, SessionEventKind } from "../gen/holdfast/v1/session_pb.js";
 import { linkAbort, sleep } from "../platform/abort.js";
-import { endReasonName, lostReasonFromProto } from "../protoconv.js";
+import { endReasonName, errorFromProto, lostReasonFromProto } from "../protoconv.js";
 import { READ } from "../transport/policy.js";
 import { retryDelay } from "../transport/retry.js";
 import type { Batcher } from "./batch.js";
@@ -122,7 +122,8 @@ export class EventStream {
         if (op === undefined) break;
         batcher.staleRequests.delete(id);
         batcher.markResponded(op);
-        session.outcomes.handleOutcome(op, e);
+        if (e.error === undefined) session.outcomes.handleOutcome(op, e);
+        else batcher.finish(op, errorFromProto(e.error)); // HF-4.15
         batcher.scheduleFlush();
         break;
       }

@@ -1,7 +1,7 @@
 /** Applies responses and events to the operations and holds that they refer to. */
 import type { Duration } from "@bufbuild/protobuf/wkt";
 
-import { HoldfastError, OUTCOME_REASONS, type Reason } from "../errors.js";
+import { HoldfastError, invalidArgument, OUTCOME_REASONS, type Reason } from "../errors.js";
 import { SessionEventKind } from "../gen/holdfast/v1/session_pb.js";
 import { type Blocker, type Cycle, EndReason, type Grant, Outcome, type Stamp } from "../gen/holdfast/v1/types_pb.js";
 import { blockersFromProto, cycleFromProto, durationFromProto, endReasonName, lostReasonFromProto, outcomeName } from "../protoconv.js";
@@ -53,7 +53,7 @@ export class OutcomeHandler {
       case "renew":
         op.hold?.update(result.value.grant, result.value.stamp);
         if (op.hold?.lost !== undefined) this.#sendPendingReleases(op, op.hold.id);
-        batcher.finish(op, undefined);
+        batcher.finish(op, ignoredMetadata(op, result.value.metadataSet));
         break;
       case "release":
         if (op.request.case === "release" && result.value.depth === 0) {
@@ -190,6 +190,12 @@ export class OutcomeHandler {
     this.session.batcher.enqueue(downgrade);
     return downgrade;
   }
+}
+
+/** Returns an error if an older server has ignored the metadata of a renewal (HF-5.7). */
+function ignoredMetadata({ request, label }: Op, metadataSet: boolean): HoldfastError | undefined {
+  if (metadataSet || request.case !== "renew" || request.value.metadata === undefined) return undefined;
+  return invalidArgument("value", `${label}: the server is too old to change a leader's value`, { hint: "upgrade the cluster" });
 }
 
 function recordBlockers(op: Op, report: OutcomeReport): void {

@@ -41,16 +41,26 @@ export function acquireOp(
     metadata: params.metadata,
     notifyContention: params.notifyContention ?? false,
     ...(declaration && { declaration: { id: declaration.id, claims: claimsToProto(declaration.claims) } }),
-    parents: parents.map(({ id }) => ({ grantId: id })),
-    enclosing: enclosing.map(({ id }) => ({ grantId: id })),
+    parents: grantRefs(parents, owner),
+    enclosing: grantRefs(enclosing, owner),
   });
   if (params.leaseMs !== undefined) value.lease = durationToProto(params.leaseMs);
   if (params.maxHoldMs !== undefined) value.maxHold = durationToProto(params.maxHoldMs);
   if (params.minHoldMs !== undefined) value.minHold = durationToProto(params.minHoldMs);
   if (params.lockDelayMs !== 0) value.lockDelay = durationToProto(params.lockDelayMs);
-  const op = new Op({ case: "acquire", value }, formatClaims(claims), owner);
-  // Reject an oversized request locally. A proxy's rejection could look retryable, and the retries
-  // would block every operation queued behind it.
+  return checkSize(new Op({ case: "acquire", value }, formatClaims(claims), owner));
+}
+
+/** Only the grants of other sessions are listed with their session, which makes the server require such a parent (HF-5.6). */
+function grantRefs(holds: readonly Hold[], owner: OwnerState | undefined): { grantId: bigint; sessionId?: bigint }[] {
+  return holds.map(({ id, session }) => ({ grantId: id, ...(session !== owner?.session && { sessionId: session.id }) }));
+}
+
+/**
+ * Rejects an oversized request locally. A proxy's rejection could look retryable, and the retries would block every
+ * operation queued behind it.
+ */
+function checkSize(op: Op): Op {
   if (maxEncodedSize(op) <= MAX_REQUEST_BYTES) return op;
   throw invalidArgument("claims and metadata", "request is too large", { limit: "256 KiB" });
 }
@@ -60,6 +70,12 @@ export function renewOp(hold: Hold, { leaseMs, minHoldMs }: Partial<AcquireParam
   if (leaseMs !== undefined) value.lease = durationToProto(leaseMs);
   if (minHoldMs !== undefined) value.minHold = durationToProto(minHoldMs);
   return new Op({ case: "renew", value }, hold.name, hold.owner, hold);
+}
+
+/** Builds a renewal that replaces the grant's metadata (HF-5.7). */
+export function metadataOp(hold: Hold, metadata: string): Op {
+  const value = create(RenewRequestSchema, { grantId: hold.id, metadata });
+  return checkSize(new Op({ case: "renew", value }, hold.name, hold.owner, hold));
 }
 
 /** Builds a conversion of one claim. The mode `drop` removes the claim. */
@@ -74,7 +90,7 @@ export function convertOp(
     grantId: hold.id,
     name,
     drop: mode === "drop",
-    parents: parents.map(({ id }) => ({ grantId: id })),
+    parents: grantRefs(parents, hold.owner),
     wait: durationToProto(params.waitMs),
     priority: params.priority,
     onDeadlock: deadlockActionToProto(params.onDeadlock),
@@ -85,15 +101,19 @@ export function convertOp(
 
 /** Upper bound for one encoded `GrantRef`. */
 const PARENT_BYTES = 25;
+const SLOT_BYTES = 5;
 
 /** Returns an upper bound on the encoded size of an operation, in bytes. */
 export function maxEncodedSize(op: Op): number {
   const { request } = op;
   if (request.case === "convert")
     return 128 + maxUtf8Size(request.value.name) + PARENT_BYTES * request.value.parents.length;
+  if (request.case === "renew") return 96 + maxUtf8Size(request.value.metadata ?? "");
   if (request.case !== "acquire") return 96;
   const { claims, declaration, metadata, owner, parents, enclosing } = request.value;
-  const names = claims.concat(declaration?.claims ?? []).reduce((sum, claim) => sum + 24 + maxUtf8Size(claim.name), 0);
+  const names = claims
+    .concat(declaration?.claims ?? [])
+    .reduce((sum, claim) => sum + 24 + maxUtf8Size(claim.name) + (claim.numbered ? SLOT_BYTES * (1 + claim.slots.length) : 0), 0);
   return 192 + names + PARENT_BYTES * (parents.length + enclosing.length) + maxUtf8Size(metadata) + maxUtf8Size(owner);
 }
 

@@ -82,7 +82,7 @@ export class Session implements SessionControl {
   #timer: Timer | undefined;
 
   constructor(
-    response: OpenSessionResponse,
+    response: Pick<OpenSessionResponse, "sessionId" | "cluster" | "ttl" | "stamp" | "deadlines">,
     timing: Timing,
     readonly context: SessionContext,
   ) {

@@ -20,7 +20,7 @@ import { real } from "../platform/timers.js";
 import { claimsFromProto, lostReasonFromName, stampFromProto } from "../protoconv.js";
 import type { TraceContext } from "../telemetry.js";
 import type { Transport } from "../transport/transport.js";
-import { type Claim, covers, type Mode } from "../types.js";
+import { type Claim, covers, formatClaims, type Mode } from "../types.js";
 import { type ExpiryHeap, NameIndex } from "./hold_index.js";
 
 /** The dependencies and settings that the client passes to a session. */
@@ -234,18 +234,20 @@ export class Hold {
   #claimsStamp = stampFromProto(undefined);
   #conversionWaiters: (() => void)[] = [];
 
+  /** `op` is undefined for a grant that another process acquired. */
   constructor(
-    op: Op,
+    op: Op | undefined,
     readonly owner: OwnerState,
     grant: Grant,
     readonly grantIndex: bigint,
   ) {
     this.id = grant.id;
-    this.name = op.label;
+    this.name = op?.label ?? formatClaims(claimsFromProto(grant.claims));
     this.used = grant.depth > 1;
     // Start from the request, because the server omits the claims of a grant that has already
-    // ended.
-    this.claims = op.request.case === "acquire" ? claimsFromProto(op.request.value.claims) : [];
+    // ended. The request's slots are only preferences.
+    const requested = op?.request.case === "acquire" ? claimsFromProto(op.request.value.claims) : [];
+    this.claims = requested.map((claim) => (claim.numbered ? { ...claim, slots: [] } : claim));
   }
 
   get session(): SessionView {

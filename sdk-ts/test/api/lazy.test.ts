@@ -25,6 +25,10 @@ test("a generator function is refused before the lock is acquired", async () => 
   for (const fn of [rows, asyncRows, asyncRows.bind(undefined)]) {
     await assert.rejects(f.client.lock("a").using<unknown>(fn), REFUSED);
     await assert.rejects(f.client.run(fn as never), REFUSED);
+    await assert.rejects(f.client.pool("a", [1]).using<unknown>(fn), REFUSED);
+    await assert.rejects(f.client.group("a", 1).run(fn), REFUSED);
+    await assert.rejects(f.client.election("a").lead<unknown>("", fn), REFUSED);
+    await assert.rejects(f.client.under<unknown>("1-1", fn), REFUSED);
   }
   assert.deepEqual(f.requests, []);
   const handle = await f.acquire("a");
@@ -38,6 +42,7 @@ test("a lazy result is refused, and the lock is released", async () => {
   for (const lazy of [rows(), asyncRows(), Readable.from([]), new ReadableStream(), observable, piped, [rows()], pending]) {
     await assert.rejects(f.client.lock("a").using(() => lazy), REFUSED);
     await assert.rejects(f.client.run(() => Promise.resolve(lazy)), REFUSED);
+    await assert.rejects(f.client.election("a").lead("", () => lazy), REFUSED);
   }
   assert.equal(f.held.size, 0);
 });

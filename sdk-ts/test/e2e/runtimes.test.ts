@@ -58,6 +58,13 @@ for (const [runtime, [command, ...flags]] of Object.entries(RUNTIMES)) {
     assert.deepEqual((await client.getLock(name)).holders, []);
   });
 
+  test(`${runtime} runs a pool, an election, a borrowed grant and a group`, async () => {
+    const program = path.join(import.meta.dirname, "../programs/coordinate.js");
+    const env = { ...process.env, DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
+    const { stdout } = await promisify(execFile)(command!, [...flags, program, plain.url], { env, timeout: 60_000 });
+    assert.equal(stdout, "red\nleading\nentered\nowning 0\n");
+  });
+
   test(`HF-11.11: ${runtime} locks over https at an IP address`, async () => {
     await handOver(secureUrl, JSON.stringify({ caFile }));
   });

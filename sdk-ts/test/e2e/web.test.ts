@@ -246,6 +246,21 @@ test("HF-11.5: children of an explicit parent exclude each other", async () => {
   assert.equal(count, 10);
 });
 
+test("a page uses a pool, an election, a borrowed grant and a group", async () => {
+  const results = await browser.eval(`(async () => {
+    const item = await client.pool("web/pool", ["red"]).using((item) => item);
+    const election = client.election("web/boss");
+    const value = await election.lead("a", () => election.proclaim("b").then(() => election.leader()).then((l) => l.value));
+    const { ref, token } = await client.acquireDetached("web/deploy");
+    const entered = await client.under(ref, (parent) => client.lock("web/deploy").using({ parent }, (h) => h.token === token));
+    const stop = new AbortController();
+    const owned = [];
+    await client.group("web/group", 2).run({ signal: stop.signal }, (partition) => owned.push(partition) === 2 && stop.abort());
+    return [item, value, entered, owned.sort()];
+  })()`);
+  assert.deepEqual(results, ["red", "b", true, [0, 1]]);
+});
+
 test("HF-1.5: a page escapes and hashes a name synchronously", async () => {
   assert.equal(await browser.eval(`holdfast.escapeSegment("/".repeat(100)) + ""`), escapeSegment("/".repeat(100)));
 });

@@ -1,0 +1,172 @@
+/** HF-11.47 and HF-11.48: work under the grant of another process, and lost parents. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { after, before, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { ErrorReason } from "../../src/gen/holdfast/v1/errors_pb.js";
+import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
+import { SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
+import { type Client, createClient, type Handle, LostError } from "../../src/index.js";
+import { BorrowedSession } from "../../src/session/borrowed.js";
+import { fakeClient, rejection } from "../support/fake_client.js";
+import { Server, uniqueName, waitForWaiters } from "../support/server.js";
+
+let server: Server;
+let client: Client;
+let other: Client;
+
+before(async () => {
+  server = await Server.start();
+  client = createClient({ endpoints: server.url });
+  other = createClient({ endpoints: server.url });
+});
+
+after(async () => {
+  await client.close({ release: true });
+  await other.close({ release: true });
+  await server.stop();
+});
+
+/** Acquires a detached grant whose TTL is so long that no periodic renewal happens during a test. */
+async function detached(): Promise<{ name: string; ref: string; token: bigint }> {
+  const name = uniqueName();
+  return { name, ...(await other.acquireDetached(name, { ttlMs: 60_000 })) };
+}
+
+test("the grant is renewed beyond its TTL, and is not released", async () => {
+  const name = uniqueName();
+  const { ref, token } = await other.acquireDetached(name, { ttlMs: 2000 });
+  const grant = await client.under(`${ref}\n`, async (borrowed) => {
+    await sleep(2200, undefined, { signal: borrowed.signal });
+    await assert.rejects((borrowed as Handle).release(), { reason: "INVALID_ARGUMENT" });
+    return borrowed;
+  });
+  assert.deepEqual([grant.ref, grant.token, grant.claims], [ref, token, [{ name, mode: "exclusive" }]]);
+  assert.throws(() => grant.check(), { reason: "RELEASED" });
+  assert.equal(await other.releaseDetached(ref), 0);
+});
+
+test("the function is a block of the grant", async () => {
+  const { name, ref, token } = await detached();
+  await client.under(ref, async (grant) => {
+    assert.equal(await client.reentrantLock(name).using((inner) => inner.token), token);
+    assert.ok(await client.reentrantLock(`${name}/step`).using((inner) => inner.token > token));
+    assert.equal(await client.lock(name).using({ parent: grant }, (inner) => inner.token), token);
+    assert.equal(await grant.owner.lock(name).using((inner) => inner.token), token);
+    await assert.rejects(client.lock(name).acquire(), { reason: "SELF_DEADLOCK" });
+  });
+  assert.equal(await client.reentrantLock(name).tryAcquire(), undefined);
+});
+
+test("renewing a nested lock leaves the lease of the grant to under", async () => {
+  const name = uniqueName();
+  const { ref } = await other.acquireDetached(name, { leaseMs: 60_000 });
+  await client.under(ref, () => client.reentrantLock(name).using((inner) => inner.renew()));
+});
+
+test("the function is not called if the grant has ended", async () => {
+  const { name, ref } = await detached();
+  await other.releaseDetached(ref);
+  await assert.rejects(client.under(ref, () => assert.fail("called")), LostError);
+  assert.equal((await other.getLock(name)).holdersTotal, 0);
+  await assert.rejects(client.under("42", () => assert.fail("called")), { reason: "INVALID_ARGUMENT", field: "ref" });
+});
+
+test("a revocation just before the function returns fails the call, but does not mask its error", async () => {
+  await assert.rejects(client.under((await detached()).ref, ({ ref }) => other.admin.revokeGrant(ref)), { lostReason: "revoked" });
+  const failing = client.under((await detached()).ref, async ({ ref }) => {
+    await other.admin.revokeGrant(ref);
+    throw new RangeError("own");
+  });
+  await assert.rejects(failing, RangeError);
+});
+
+test("a renewal reveals a loss to the function and to the locks that share its token", async () => {
+  const name = uniqueName();
+  const { ref } = await other.acquireDetached(name, { ttlMs: 3000 });
+  const work = client.under(ref, async (grant) => {
+    const inner = await client.reentrantLock(name).acquire();
+    await Promise.all([once(grant.signal, "abort"), other.admin.revokeGrant(ref)]);
+    assert.equal(inner.lostReason, "revoked");
+  });
+  await assert.rejects(work, { lostReason: "revoked" });
+});
+
+test("a nested acquire fails if the grant has ended unnoticed", async () => {
+  const { name, ref } = await detached();
+  const work = client.under(ref, async (grant) => {
+    await other.releaseDetached(ref);
+    await assert.rejects(client.reentrantLock(name).acquire(), LostError);
+    assert.ok(grant.signal.aborted);
+  });
+  await assert.rejects(work, LostError);
+  assert.equal((await other.getLock(name)).holdersTotal, 0);
+});
+
+test("a nested acquire fails if the grant ends while it waits", async (t) => {
+  const renew = t.mock.method(BorrowedSession.prototype, "renew");
+  const [{ ref }, busy] = [await detached(), await detached()];
+  const waiting = assert.rejects(client.under(ref, (parent) => client.lock(busy.name).acquire({ parent })), LostError);
+  await waitForWaiters(other, busy.name, 1);
+  await other.releaseDetached(ref);
+  await waiting;
+  assert.equal(renew.mock.callCount(), 0, "the server reported the loss, and not a renewal");
+});
+
+test("a local parent fails an acquire if it was lost, but not if it was only released", async () => {
+  const lock = client.lock(uniqueName());
+  const released = await lock.using((handle) => handle);
+  const lost = await lock.acquire({ parent: released });
+  await Promise.all([once(lost, "lost"), other.admin.revokeGrant(lost.ref)]);
+  await assert.rejects(lock.acquire({ parent: lost }), LostError);
+  await lost.release();
+  await assert.rejects(lock.acquire({ parent: lost }), LostError);
+});
+
+test("a signal reaches the function, and a lazy result is refused", async () => {
+  const { ref } = await detached();
+  const stop = new AbortController();
+  const work = client.under(ref, { signal: stop.signal }, (grant) => {
+    stop.abort();
+    grant.signal.throwIfAborted();
+  });
+  await assert.rejects(work, { reason: "CANCELLED" });
+  await assert.rejects(client.under(ref, () => [1].values()), { reason: "INVALID_ARGUMENT", field: "fn" });
+});
+
+test("a close waits for the function, and then reports the grant as lost", async () => {
+  const { ref } = await detached();
+  for (const [timeoutMs, expected] of [[10_000, "finished"], [0, "closed"]] as const) {
+    const own = createClient({ endpoints: server.url });
+    const started = new AbortController();
+    const work = own.under(ref, async () => {
+      started.abort();
+      await sleep(50);
+      return "finished";
+    });
+    const outcome = work.catch((e: unknown) => (e as LostError).lostReason);
+    await once(started.signal, "abort");
+    await own.close({ timeoutMs });
+    assert.equal(await outcome, expected);
+  }
+  assert.equal(await other.releaseDetached(ref), 0);
+});
+
+test("a grant that cannot be renewed expires locally, and its session is left alone", async (t) => {
+  const requestIds: bigint[] = [];
+  let closes = 0;
+  const isolated = fakeClient(t, ({ service }) => {
+    service(LockService, {
+      renew({ requestId }) {
+        if (requestIds.push(requestId) > 1) throw rejection(ErrorReason.NO_QUORUM);
+        return { stamp: { timeMs: 1000n }, grant: { id: 1n, token: 1n, claims: [{ name: "a" }], deadlines: { sessionMs: 2000n } } };
+      },
+    });
+    service(SessionService, { closeSession: () => (closes++, {}) });
+  });
+  await assert.rejects(isolated.under("1-2", (grant) => once(grant.signal, "abort")), { lostReason: "expired" });
+  await isolated.close();
+  assert.ok(requestIds.length > 1);
+  assert.deepEqual([new Set(requestIds), closes], [new Set([0n]), 0]);
+});
