@@ -21,6 +21,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
 	"testing"
 	"time"
 
@@ -87,6 +88,40 @@ func TestReadme(t *testing.T) {
 		if worked != 3 {
 			t.Error("the work was not done under the semaphore")
 		}
+		{
+			POOL
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		{
+			ctx, stop := context.WithCancel(ctx)
+			work := func(context.Context) error { stop(); return nil }
+			GROUP
+			if !errors.Is(err, context.Canceled) {
+				t.Error("the member ended with", err)
+			}
+		}
+		{
+			LEAD
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		{
+			d, err := c.AcquireDetached(ctx, c.Lock("deploy"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Setenv("DEPLOY_LOCK", d.Ref().String())
+			UNDER
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		if worked != 6 {
+			t.Error("the work was not done with the pool's item, as the leader and under the grant")
+		}
 		runs := 0
 		for range 2 {
 			func() {
@@ -133,7 +168,8 @@ func codeBlocks(t *testing.T, language string) [][]string {
 func TestReadmeSnippets(t *testing.T) {
 	t.Parallel()
 	found := codeBlocks(t, "go")
-	parts := []string{"HOLD", "NEST", "CLOSE", "LOSE", "FENCE", "PERMITS", "SCHEDULE", "ERRORS", "ANYRPC", "TESTING"} // in README order
+	parts := []string{"HOLD", "NEST", "CLOSE", "LOSE", "FENCE", "PERMITS", "POOL", "GROUP", "LEAD", "UNDER",
+		"SCHEDULE", "ERRORS", "ANYRPC", "TESTING"} // in README order
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
 	}
