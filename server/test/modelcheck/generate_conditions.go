@@ -37,11 +37,11 @@ func (g *generator) meetCondition() {
 	}
 }
 
-// condition returns the commands that freeze root, drain its namespace or request the release of the grants, and
-// those that undo this. It occasionally returns none.
+// condition returns the commands that freeze root, drain its namespace, request the release of the grants or start a
+// grace period, and those that undo this. It occasionally returns none.
 func (g *generator) condition(root string, grants []knownGrant) (impose, lift []lockcmd.Command) {
 	namespace, m := grants[0].client.namespace, &g.moves
-	switch g.IntN(6) {
+	switch g.IntN(7) {
 	case 0, 1, 2:
 		prefix := pick(g, []string{"", root, root, root + "/child"})
 		return []lockcmd.Command{&lockcmd.Freeze{Namespace: namespace, Prefix: prefix, Reason: "repairs"}},
@@ -57,6 +57,8 @@ func (g *generator) condition(root string, grants []knownGrant) (impose, lift []
 		for _, h := range grants {
 			impose = append(impose, &lockcmd.RequestRelease{Grant: h.id, Session: h.client.id, Reason: "deploy", RevokeAfter: pick(g, leases)})
 		}
+	case 5:
+		return []lockcmd.Command{&lockcmd.BeginTerm{GracePeriod: 5_000, StartGrace: lockcmd.GraceAfterLostWrite}}, []lockcmd.Command{&lockcmd.EndGrace{}}
 	}
 	return impose, nil
 }
