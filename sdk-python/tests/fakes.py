@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import threading
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
@@ -128,6 +129,7 @@ class SessionHarness:
             Timing(self.now, trip_ms * MS),
             engine=LoopEngine(),
             transport=self.transport,
+            lock=threading.RLock(),
             clock=lambda: self.now,
             log=logging.getLogger("holdfast.test"),
             namespace="",

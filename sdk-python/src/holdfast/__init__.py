@@ -16,9 +16,12 @@ from ._api.client import Client
 from ._api.declaration import Declaration
 from ._api.detached import Detached
 from ._api.election import AsyncElection, Election
+from ._api.group import AsyncGroup, Group
 from ._api.lock import Handle, Lock, RLock, Semaphore, Signal
 from ._api.options import Cancel
+from ._api.pool import AsyncPool, Pool
 from ._api.scope import Owner
+from ._api.under import AsyncBorrowedGrant, BorrowedGrant
 from ._errors import (
     BusyError,
     DeadlockVictimError,
@@ -60,13 +63,17 @@ __all__ = [
     "AcquireOptions",
     "Admin",
     "AsyncAdmin",
+    "AsyncBorrowedGrant",
     "AsyncClient",
     "AsyncElection",
+    "AsyncGroup",
     "AsyncHandle",
     "AsyncLock",
+    "AsyncPool",
     "AsyncSemaphore",
     "AsyncSignal",
     "Blocker",
+    "BorrowedGrant",
     "BusyError",
     "Cancel",
     "Claim",
@@ -83,6 +90,7 @@ __all__ = [
     "Explanation",
     "Freeze",
     "GrantInfo",
+    "Group",
     "Handle",
     "HolderInfo",
     "HoldfastError",
@@ -95,6 +103,7 @@ __all__ = [
     "LostReason",
     "Mode",
     "Owner",
+    "Pool",
     "RLock",
     "Reason",
     "ReleaseRequest",

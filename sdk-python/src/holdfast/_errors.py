@@ -24,6 +24,7 @@ class Reason(str, enum.Enum):
     LOCK_ORDER_VIOLATED = "LOCK_ORDER_VIOLATED"
     DECLARATION_VIOLATED = "DECLARATION_VIOLATED"
     SELF_DEADLOCK = "SELF_DEADLOCK"
+    PARENT_LOST = "PARENT_LOST"  # An acquire raises `LostError` instead.
     COMPACTED = "COMPACTED"
     SESSION_NOT_FOUND = "SESSION_NOT_FOUND"
     NOT_LEADER = "NOT_LEADER"
@@ -212,7 +213,7 @@ class LostError(HoldfastError):
     name: str
     """The lock's names, formatted for display."""
     token: int
-    """The fencing token of the lost grant."""
+    """The fencing token of the lost grant, or 0 if it had ended before `under` could read it."""
     lost_reason: LostReason
     """The cause of the loss."""
     detail: str
@@ -226,7 +227,8 @@ class LostError(HoldfastError):
         detail: str = "",
     ) -> None:
         lost_reason = LostReason(lost_reason)  # Celery restores `args` from JSON.
-        text = f"{name} (token {token}) was lost: {lost_reason.value}"
+        subject = f"{name} (token {token})" if token else name
+        text = f"{subject} was lost: {lost_reason.value}"
         super().__init__(f"{text}: {detail}" if detail else text)
         self.args = (name, token, lost_reason, detail)  # pickle passes these to __init__
         self.name, self.token, self.lost_reason, self.detail = name, token, lost_reason, detail
@@ -263,6 +265,13 @@ def reached_wait_limit(e: BaseException | None) -> bool:
 
 def closed_error() -> HoldfastError:
     return error(Reason.CLOSED, "the client is closed")
+
+
+def unsupported_error(message: str) -> HoldfastError:
+    """Return the error for a request field that an older server has ignored."""
+    e = error(Reason.INTERNAL, message, hint="upgrade every node of the cluster")
+    e._permanent = True
+    return e
 
 
 def ended_by_move(e: HoldfastError) -> bool:

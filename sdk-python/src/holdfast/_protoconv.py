@@ -87,7 +87,12 @@ def mode_from_proto(mode: int) -> Mode:
 def claims_to_proto(claims: Iterable[Claim]) -> list[types_pb.Claim]:
     return [
         types_pb.Claim(
-            name=msg.name, mode=mode_to_proto(msg.mode), permits=msg.permits, take=msg.take
+            name=msg.name,
+            mode=mode_to_proto(msg.mode),
+            permits=msg.permits,
+            take=msg.take,
+            numbered=msg.numbered,
+            slots=list(msg.slots),
         )
         for msg in claims
     ]
@@ -95,7 +100,8 @@ def claims_to_proto(claims: Iterable[Claim]) -> list[types_pb.Claim]:
 
 def claims_from_proto(claims: Iterable[types_pb.Claim]) -> tuple[Claim, ...]:
     return tuple(
-        Claim(msg.name, mode_from_proto(msg.mode), msg.permits, msg.take) for msg in claims
+        Claim(c.name, mode_from_proto(c.mode), c.permits, c.take, c.numbered, tuple(c.slots))
+        for c in claims
     )
 
 

@@ -59,6 +59,10 @@ class Claim:
     """For a semaphore, the total number of permits; otherwise 0."""
     take: int = 0
     """For a semaphore, the number of permits that is requested or held; otherwise 0."""
+    numbered: bool = False
+    """Whether the permits are numbered (HF-27.10)."""
+    slots: tuple[int, ...] = ()
+    """For numbered permits, the slots that a request prefers or a grant holds."""
 
 
 @dataclass(frozen=True)
@@ -133,6 +137,11 @@ class GrantInfo:
     depth: int
     expires_in: float
     """Seconds left on its nearest deadline unless renewed; 0 if not known."""
+
+    @property
+    def slots(self) -> tuple[int, ...]:
+        """The slots of the first numbered claim in ascending order, or none."""
+        return slots_of(self.claims)
 
 
 @dataclass(frozen=True)
@@ -278,13 +287,23 @@ class Explanation:
 
 @dataclass(frozen=True)
 class Leader:
-    """The leader of an election."""
+    """The leader of an election, or a vacancy that `observe` reports. A vacancy is falsy."""
 
     value: str
-    """The value that the leader passed to `campaign`."""
+    """The value that the leader has published."""
     token: int
     """The leader's fencing token, which is greater than that of every earlier leader."""
     session_id: int
+    vacant: bool = False
+    """Whether the election has no leader. The other fields are then empty or 0."""
+
+    def __bool__(self) -> bool:
+        return not self.vacant
+
+
+def slots_of(claims: tuple[Claim, ...]) -> tuple[int, ...]:
+    """Return the slots of the first numbered claim."""
+    return next((claim.slots for claim in claims if claim.numbered), ())
 
 
 def label(claims: tuple[Claim, ...]) -> str:

@@ -10,6 +10,8 @@ from dataclasses import replace
 from .._errors import (
     HoldfastError,
     InvalidArgumentError,
+    LostError,
+    LostReason,
     Reason,
     UnavailableError,
     closed_error,
@@ -17,20 +19,30 @@ from .._errors import (
     ended_by_move,
     error,
     reached_wait_limit,
+    unsupported_error,
 )
 from .._names import reject_default_text
+from .._protoconv import lost_reason_from_name
 from .._runtime.engine import BlockingWait, Latch, WaitStrategy
+from .._session.borrowed import BorrowedHold
 from .._session.requests import MIN_WAIT, acquire_op
 from .._session.session import Session, session_of
 from .._session.state import HandleState, HandleTracker, Op, OwnerState
 from .._transport.retry import backoff
-from .._types import Claim, label
+from .._types import Claim, DeadlockAction, label
 from .core import Core
 from .declaration import current_declaration
 from .exit import stop_if_exiting
-from .handle import await_result, response_timeout
+from .handle import await_result, ensure_held, response_timeout
 from .options import Options
-from .ownership import earlier_handles, listed_grants, remember, resolve_owner, without_conflicts
+from .ownership import (
+    earlier_handles,
+    ensure_not_lost,
+    listed_grants,
+    remember,
+    resolve_owner,
+    without_conflicts,
+)
 from .run import current_run
 from .scope import Owner, current_caller
 
@@ -52,6 +64,10 @@ async def acquire(
     try:
         async with core.in_use(strategy):
             await _acquire_across_sessions(core, strategy, claims, opts, state, owner)
+        ensure_not_lost(core, owner._parents)
+        if any(claim.numbered for claim in claims):
+            ensure_held(core, state)  # The response for an ended grant has no slots.
+            ensure_slots(claims, state.hold.claims)
     except BaseException as e:
         failure = e
         if isinstance(e, HoldfastError):
@@ -68,6 +84,14 @@ async def acquire(
     if not state.in_block and not opts.background:
         remember(core, state, owner, reentrant=opts.reentrant)
     return owner
+
+
+def ensure_slots(requested: tuple[Claim, ...], granted: tuple[Claim, ...]) -> None:
+    """Fail if an older server has granted plain permits for a numbered claim."""
+    numbered = {claim.name for claim in granted if claim.slots}
+    for claim in requested:
+        if claim.numbered and claim.name not in numbered:
+            raise unsupported_error(f"{claim.name}: the server does not support numbered permits")
 
 
 async def _acquire_across_sessions(
@@ -161,7 +185,7 @@ async def _acquire(
                 raise RuntimeError(
                     f"{description}, so a blocking wait would deadlock; use AsyncClient"
                 )
-        await await_result(core, strategy, session, op, opts)
+        await _await_grant(core, strategy, session, op, opts, owner._parents)
         if op.retry_when is not None:
             await strategy.wait(op.retry_when, opts.latch, timeout=response_timeout(core, opts))
             # The grant may be an orphan, which is released only while its owner is idle.
@@ -179,9 +203,52 @@ async def _acquire(
                 "parent=handle; to wait for it where the block does not wait for the caller, pass "
                 "background=True",
             )
+        if op.error is not None and op.error.reason is Reason.PARENT_LOST:
+            raise _borrowed_parent_lost(op.error, owner)
         if op.error is not None:
             raise copy_error(op.error)
         return
+
+
+async def _await_grant(
+    core: Core,
+    strategy: WaitStrategy,
+    session: Session,
+    op: Op,
+    opts: Options,
+    parents: tuple[HandleState, ...],
+) -> None:
+    """Wait for an acquire's result, and abort it if one of its parents is lost meanwhile."""
+
+    def abort() -> None:
+        with session.lock:
+            lost = next((p.hold.lost for p in parents if p.loss.is_set()), None)
+            if lost is None or session.ended is not None:
+                return
+            # If this request is the deadlock victim, its own outcome follows.
+            victim = opts.on_deadlock is DeadlockAction.RELEASE_OWNER
+            if not (victim and lost.lost_reason is LostReason.VICTIM):
+                session.batcher.abort(op, lost)
+
+    try:
+        for parent in parents:
+            parent.loss.add(abort)
+        await await_result(core, strategy, session, op, opts)
+    finally:
+        for parent in parents:
+            parent.loss.remove(abort)
+
+
+def _borrowed_parent_lost(e: HoldfastError, owner: Owner) -> LostError:
+    """Translate PARENT_LOST, which the server reports only for borrowed grants (HF-5.6)."""
+    holds = [state.hold for state in owner._parents if isinstance(state.hold, BorrowedHold)]
+    if len(holds) == 1:
+        with holds[0].session.lock:
+            holds[0].mark_ended(e.ended)
+        if holds[0].lost is not None:
+            return copy_error(holds[0].lost)
+    names = " or ".join(hold.name for hold in holds)
+    return LostError(names, 0, lost_reason_from_name(e.ended), e.message)
 
 
 async def _await_pause(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
+from contextlib import AbstractAsyncContextManager
 from types import TracebackType
 from typing import Any, Literal, TypeVar, overload
 
@@ -31,9 +32,12 @@ from .declaration import Declaration
 from .decorators import format_lock_name, reject_lazy_function, reject_lazy_result
 from .detached import Detached
 from .election import AsyncElection
+from .group import AsyncGroup
 from .options import DEFAULT_CLOSE_TIMEOUT, Cancel, Options, Seconds
 from .ownership import enclosing_handles
+from .pool import AsyncPool
 from .run import run
+from .under import AsyncBorrowedGrant, AsyncUnder
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -95,6 +99,8 @@ class AsyncClient:
         permits: int | None = None,
         *,
         take: int = 1,
+        numbered: bool = False,
+        prefer_slots: Iterable[int] = (),
         cancel_on_loss: bool = False,
         **defaults: Unpack[AcquireOptions],
     ) -> AsyncSemaphore:
@@ -104,15 +110,43 @@ class AsyncClient:
         An acquire fails with `PERMITS_MISMATCH` if the name's current users or the policy specify
         another. Permits are not reentrant: every acquire takes more, and has its own fencing token
         (HF-11.25).
+
+        With `numbered`, the handle's `slots` say which permits it holds, at most 64. It gets those
+        of `prefer_slots` that are free, and then the lowest free ones (HF-27.10).
         """
-        claim = semaphore_claim(name, permits, take)
+        claim = semaphore_claim(name, permits, take, numbered, prefer_slots)
         return AsyncSemaphore(
             self._core,
             (claim,),
             Options(cancel_on_loss=cancel_on_loss).updated(defaults, AcquireOptions),
         )
 
-    def declare(self, *locks: AsyncLock | AsyncSemaphore | str) -> Declaration:
+    def pool(
+        self,
+        name: str,
+        items: Iterable[T],
+        *,
+        cancel_on_loss: bool = False,
+        **defaults: Unpack[AcquireOptions],
+    ) -> AsyncPool[T]:
+        """Return a pool that hands out each of `items` to one holder at a time, without acquiring.
+
+        It is a numbered semaphore with one permit for each item. The server knows only their
+        positions, so all users of `name` must list the same items in the same order. Raises
+        `InvalidArgumentError` if `items` is empty, a string or a set.
+        """
+        opts = Options(cancel_on_loss=cancel_on_loss).updated(defaults, AcquireOptions)
+        return AsyncPool(self._core, name, items, opts)
+
+    def group(self, name: str, partitions: int, *, member: str | None = None) -> AsyncGroup:
+        """Return the group that divides 1 to 4,096 `partitions` among its members, without joining.
+
+        It uses the locks `NAME/members` and `NAME/parts/I`. `member` is the text that shows this
+        process as an owner (default: its program, host and process ID).
+        """
+        return AsyncGroup(self._core, name, partitions, member)
+
+    def declare(self, *locks: AsyncLock | AsyncSemaphore | AsyncPool[Any] | str) -> Declaration:
         """Return a context manager for one run of a job that holds at most `locks` (HF-11.28).
 
         The job can acquire them one at a time, in any order. The server defers a request while
@@ -123,7 +157,9 @@ class AsyncClient:
         return Declaration(self._core, merge_claims(locks))
 
     def lock_all(
-        self, *locks: AsyncLock | AsyncSemaphore | str, **defaults: Unpack[AcquireOptions]
+        self,
+        *locks: AsyncLock | AsyncSemaphore | AsyncPool[Any] | str,
+        **defaults: Unpack[AcquireOptions],
     ) -> AsyncLock:
         """Combine several locks into one that is granted atomically, so their order is irrelevant.
 
@@ -199,7 +235,7 @@ class AsyncClient:
 
     async def acquire_detached(
         self,
-        lock: AsyncLock | AsyncSemaphore | str,
+        lock: AsyncLock | AsyncSemaphore | AsyncPool[Any] | str,
         *,
         ttl: Seconds | None = None,
         nonce: str = "",
@@ -228,6 +264,21 @@ class AsyncClient:
     async def release_detached(self, ref: str) -> int:
         """Release a detached grant and return the remaining depth. Raises as `renew_detached`."""
         return await detached.release(self._core, _strategy, ref)
+
+    def under(
+        self, ref: str, *, cancel_on_loss: bool = False
+    ) -> AbstractAsyncContextManager[AsyncBorrowedGrant]:
+        """Return a context manager that runs its block under a grant of another process.
+
+        `ref` is the grant's reference, as in `Detached.ref` or from `holdfast acquire`. The grant is
+        renewed at the start of the block, while it runs and at its end, and is never released. The
+        block raises `LostError` at its start if the grant has ended, and at its end if the grant was
+        lost meanwhile. A revocation is noticed at the next renewal, within 10 seconds.
+
+        Inside the block, `rlock` enters the grant, and a plain lock that would wait for it fails with
+        `SELF_DEADLOCK`. `cancel_on_loss` is as in `lock`.
+        """
+        return AsyncUnder(self._core, ref, cancel_on_loss)
 
     async def run(self, fn: Callable[[], Awaitable[T]]) -> T:
         """Call a function, and again after a backoff if it or a task inside it is a deadlock victim.

@@ -20,7 +20,6 @@ from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, S
 from .blocks import OpenBlocks
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
-from .scope import prune_blocks
 
 _strategy = AsyncWait()
 
@@ -34,15 +33,8 @@ class AsyncSignal(SignalBase):
         return await _strategy.wait(self._latch, timeout=seconds)
 
 
-class AsyncHandle(HandleBase):
-    """A held lock, and a context manager that releases it. Safe for concurrent use.
-
-    Any thread or task can enter the block, which moves the handle there (HF-11.5). Keep the handle
-    while you need the lock: if it is garbage collected, the lock is released within the TTL (HF-11.37).
-
-    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
-    if the lock was lost inside, unless another exception is propagating (HF-11.3).
-    """
+class AsyncHandleSignals(HandleBase):
+    """The signals of `AsyncHandle` and `AsyncBorrowedGrant`."""
 
     @property
     def lost(self) -> AsyncSignal:
@@ -65,6 +57,17 @@ class AsyncHandle(HandleBase):
         `release_request` for the details.
         """
         return AsyncSignal(self._state.release_requested, self)
+
+
+class AsyncHandle(AsyncHandleSignals):
+    """A held lock, and a context manager that releases it. Safe for concurrent use.
+
+    Any thread or task can enter the block, which moves the handle there (HF-11.5). Keep the handle
+    while you need the lock: if it is garbage collected, the lock is released within the TTL (HF-11.37).
+
+    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
+    if the lock was lost inside, unless another exception is propagating (HF-11.3).
+    """
 
     async def release(self) -> None:
         """Release the lock. Does nothing if the handle is already released or lost.
@@ -136,12 +139,7 @@ class AsyncHandle(HandleBase):
         exc: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        try:
-            self._leave()
-            await handle_ops.leave(self._core, _strategy, self._state, exc is not None)
-        finally:
-            self._state.dispose()  # Completes a release that was interrupted.
-            prune_blocks()
+        await self._exit(_strategy, failed=exc is not None)
 
 
 class CancelOnLoss:
@@ -224,14 +222,17 @@ class AsyncAcquirable(LockBase):
     async def __aenter__(self) -> AsyncHandle:
         state = HandleState(in_block=True)
         try:
-            handle = await self._acquire(self._defaults, state)
-            await handle.__aenter__()
-            guard = CancelOnLoss(state) if self._defaults.cancel_on_loss else None
-            self._blocks.add(state, (handle, guard))
-            return handle
+            return await self._open_block(state)
         except BaseException:
             self._blocks.discard(state)
             raise
+
+    async def _open_block(self, state: HandleState) -> AsyncHandle:
+        handle = await self._acquire(self._defaults, state)
+        await handle.__aenter__()
+        guard = CancelOnLoss(state) if self._defaults.cancel_on_loss else None
+        self._blocks.add(state, (handle, guard))
+        return handle
 
     async def __aexit__(self, *exc_info: Any) -> None:
         try:

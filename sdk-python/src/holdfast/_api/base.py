@@ -12,18 +12,20 @@ from typing_extensions import Self, TypedDict
 
 from .._errors import HoldfastError, InvalidArgumentError, LostReason
 from .._protoconv import enum_name, mode_to_proto
-from .._runtime.engine import Latch
+from .._runtime.engine import Latch, WaitStrategy
 from .._runtime.threads import on_callers_hub
 from .._session.state import HandleState
 from .._transport.credentials import TLSFiles
 from .._transport.token_sources import FilePath, TokenCallback
-from .._types import Claim, DeadlockAction, Mode, ReleaseRequest, label
+from .._types import Claim, DeadlockAction, Mode, ReleaseRequest, label, slots_of
 from .abandoned import watch
 from .core import Core
-from .handle import check, ensure_held, enter
+from .handle import check, ensure_held, enter, leave
 from .options import Cancel, Config, Options, Seconds, in_seconds
 from .ownership import forget
-from .scope import Owner, open_block
+from .scope import Owner, open_block, prune_blocks
+
+MAX_SLOTS = 64  # that a claim can prefer
 
 
 class ConvertOptions(TypedDict, total=False):
@@ -73,7 +75,8 @@ class AcquireOptions(TypedDict, total=False):
     - `background`: ignore the enclosing blocks and the caller's other handles, and wait like an
       unrelated caller. Not allowed with `owner` or `parent`. Default: False (HF-11.5).
     - `parent`: enter this handle and its parents, from any thread or task. The acquire does not wait
-      for them, but excludes their other children. Not allowed with `owner`.
+      for them, but excludes their other children. It raises `LostError` if one is lost before the
+      grant. Not allowed with `owner`.
     - `owner`: share locks with every acquire that passes the same `Owner`. Default: a new owner.
     - `metadata`: text that appears in lock listings, up to 4 KiB.
     - `cancel`: a `Cancel` token that aborts the wait.
@@ -186,7 +189,13 @@ class Modes(LockBase):
         return type(self)(self._core, claims, self._defaults)
 
 
-def semaphore_claim(name: str, permits: int | None, take: int) -> Claim:
+def semaphore_claim(
+    name: str,
+    permits: int | None,
+    take: int,
+    numbered: bool = False,
+    prefer_slots: Iterable[int] = (),
+) -> Claim:
     """Return a claim for permits. The server checks the upper limits."""
     for field, count in (("permits", 1 if permits is None else permits), ("take", take)):
         if not isinstance(count, int) or not 0 < count < 2**31:
@@ -194,7 +203,15 @@ def semaphore_claim(name: str, permits: int | None, take: int) -> Claim:
             raise InvalidArgumentError(
                 f"{field}: {count!r} is not {limit}", field=field, limit=limit
             )
-    return Claim(name, Mode.INTENTION_EXCLUSIVE, permits or 0, take)
+    slots = tuple(prefer_slots) if isinstance(prefer_slots, Iterable) else None
+    if slots is None or not all(isinstance(slot, int) and 0 <= slot < 2**31 for slot in slots):
+        limit = "a list of integers from 0 to 999999"
+        raise InvalidArgumentError(
+            f"prefer_slots: {prefer_slots!r} is not {limit}", field="prefer_slots", limit=limit
+        )
+    if slots and not numbered:
+        raise InvalidArgumentError("prefer_slots: requires numbered=True", field="prefer_slots")
+    return Claim(name, Mode.INTENTION_EXCLUSIVE, permits or 0, take, bool(numbered), slots)
 
 
 def merge_claims(locks: Iterable[LockBase | str]) -> tuple[Claim, ...]:
@@ -239,6 +256,11 @@ class HandleBase:
     def claims(self) -> tuple[Claim, ...]:
         """The names and modes that are held."""
         return self._state.hold.claims
+
+    @property
+    def slots(self) -> tuple[int, ...]:
+        """The slots of the first numbered claim in ascending order, from 0; empty if there is none."""
+        return slots_of(self._state.hold.claims)
 
     @property
     def token(self) -> int:
@@ -391,9 +413,14 @@ class HandleBase:
             self._state.dispose()
             raise
 
-    def _leave(self) -> None:
-        if self._state.span is not None:
-            self._state.span.leave()
+    async def _exit(self, strategy: WaitStrategy, *, failed: bool) -> None:
+        try:
+            if self._state.span is not None:
+                self._state.span.leave()
+            await leave(self._core, strategy, self._state, failed)
+        finally:
+            self._state.dispose()  # Completes a release that was interrupted.
+            prune_blocks()
 
     def __repr__(self) -> str:
         e: HoldfastError | None = self._state.hold.lost

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import AbstractContextManager
 from types import TracebackType
-from typing import Literal, TypeVar, overload
+from typing import Any, Literal, TypeVar, overload
 
 from typing_extensions import ParamSpec, Self, Unpack
 
@@ -30,10 +31,13 @@ from .declaration import Declaration
 from .decorators import format_lock_name, reject_lazy_function, reject_lazy_result
 from .detached import Detached
 from .election import Election
+from .group import Group
 from .lock import Lock, RLock, Semaphore
 from .options import DEFAULT_CLOSE_TIMEOUT, Cancel, Options, Seconds
 from .ownership import enclosing_handles
+from .pool import Pool
 from .run import run
+from .under import BorrowedGrant, Under
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -81,6 +85,8 @@ class Client:
         permits: int | None = None,
         *,
         take: int = 1,
+        numbered: bool = False,
+        prefer_slots: Iterable[int] = (),
         **defaults: Unpack[AcquireOptions],
     ) -> Semaphore:
         """Return a semaphore that takes `take` of the permits of `name`, without acquiring it.
@@ -89,11 +95,37 @@ class Client:
         An acquire fails with `PERMITS_MISMATCH` if the name's current users or the policy specify
         another. Permits are not reentrant: every acquire takes more, and has its own fencing token
         (HF-11.25).
+
+        With `numbered`, the handle's `slots` say which permits it holds, at most 64. It gets those
+        of `prefer_slots` that are free, and then the lowest free ones (HF-27.10).
         """
-        claim = semaphore_claim(name, permits, take)
+        claim = semaphore_claim(name, permits, take, numbered, prefer_slots)
         return Semaphore(self._core, (claim,), Options().updated(defaults, AcquireOptions))
 
-    def declare(self, *locks: Lock | Semaphore | str) -> Declaration:
+    def pool(
+        self,
+        name: str,
+        items: Iterable[T],
+        **defaults: Unpack[AcquireOptions],
+    ) -> Pool[T]:
+        """Return a pool that hands out each of `items` to one holder at a time, without acquiring.
+
+        It is a numbered semaphore with one permit for each item. The server knows only their
+        positions, so all users of `name` must list the same items in the same order. Raises
+        `InvalidArgumentError` if `items` is empty, a string or a set.
+        """
+        opts = Options().updated(defaults, AcquireOptions)
+        return Pool(self._core, name, items, opts)
+
+    def group(self, name: str, partitions: int, *, member: str | None = None) -> Group:
+        """Return the group that divides 1 to 4,096 `partitions` among its members, without joining.
+
+        It uses the locks `NAME/members` and `NAME/parts/I`. `member` is the text that shows this
+        process as an owner (default: its program, host and process ID).
+        """
+        return Group(self._core, name, partitions, member)
+
+    def declare(self, *locks: Lock | Semaphore | Pool[Any] | str) -> Declaration:
         """Return a context manager for one run of a job that holds at most `locks` (HF-11.28).
 
         The job can acquire them one at a time, in any order. The server defers a request while
@@ -103,7 +135,9 @@ class Client:
         """
         return Declaration(self._core, merge_claims(locks))
 
-    def lock_all(self, *locks: Lock | Semaphore | str, **defaults: Unpack[AcquireOptions]) -> Lock:
+    def lock_all(
+        self, *locks: Lock | Semaphore | Pool[Any] | str, **defaults: Unpack[AcquireOptions]
+    ) -> Lock:
         """Combine several locks into one that is granted atomically, so their order is irrelevant.
 
         The default options of `locks` are merged from left to right, and `defaults` override them.
@@ -182,7 +216,7 @@ class Client:
 
     def acquire_detached(
         self,
-        lock: Lock | Semaphore | str,
+        lock: Lock | Semaphore | Pool[Any] | str,
         *,
         ttl: Seconds | None = None,
         nonce: str = "",
@@ -213,6 +247,19 @@ class Client:
     def release_detached(self, ref: str) -> int:
         """Release a detached grant and return the remaining depth. Raises as `renew_detached`."""
         return run_blocking(detached.release(self._core, _strategy, ref))
+
+    def under(self, ref: str) -> AbstractContextManager[BorrowedGrant]:
+        """Return a context manager that runs its block under a grant of another process.
+
+        `ref` is the grant's reference, as in `Detached.ref` or from `holdfast acquire`. The grant is
+        renewed at the start of the block, while it runs and at its end, and is never released. The
+        block raises `LostError` at its start if the grant has ended, and at its end if the grant was
+        lost meanwhile. A revocation is noticed at the next renewal, within 10 seconds.
+
+        Inside the block, `rlock` enters the grant, and a plain lock that would wait for it fails with
+        `SELF_DEADLOCK`.
+        """
+        return Under(self._core, ref)
 
     def run(self, fn: Callable[[], T]) -> T:
         """Call a function, and again after a backoff if it or a task inside it is a deadlock victim.

@@ -87,6 +87,7 @@ class Core:
 
     def _reset(self) -> None:
         self.lock = native_rlock()  # Re-entrant, because signal handlers may call the client.
+        self.session_lock = native_rlock()  # `Session.lock`
         self.closing = Latch()  # set when a close starts
         self._shutdown: Shutdown | None = None
         self._engine = None
@@ -284,7 +285,9 @@ class Core:
             if attempt is None or attempt.is_obsolete():
                 if self.closing.is_set():
                     raise closed_error()
-                coroutine = open_session(self.config, engine, router, self.sessions, self.telemetry)
+                coroutine = open_session(
+                    self.config, engine, router, self.sessions, self.session_lock, self.telemetry
+                )
                 attempt = self._session_attempt = SessionAttempt(engine.job(coroutine))
             attempt.waiters += 1
         try:

@@ -38,7 +38,9 @@ def function_name(fn: Callable[..., Any]) -> str:
     return getattr(fn, "__qualname__", type(fn).__qualname__)
 
 
-def reject_lazy_function(fn: Callable[..., Any], *, is_async: bool) -> None:
+def reject_lazy_function(
+    fn: Callable[..., Any], *, is_async: bool, async_api: str = "AsyncClient.locked"
+) -> None:
     """Raise `TypeError` if calling `fn` does not run its body.
 
     A wrapper may consume the generator that it wraps, so only its result can tell.
@@ -50,7 +52,7 @@ def reject_lazy_function(fn: Callable[..., Any], *, is_async: bool) -> None:
         if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
             kind, remedy = "a generator", "take the lock with a `with` block inside it"
         elif inspect.iscoroutinefunction(body) and not is_async:
-            kind, remedy = "a coroutine function", "use AsyncClient.locked"
+            kind, remedy = "a coroutine function", f"use {async_api}"
         else:
             continue
         raise TypeError(f"{function_name(fn)} is {kind} and would run after the release; {remedy}")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 import re
 import secrets
@@ -34,6 +35,7 @@ from .._transport.limiter import LimitGroup
 from .._transport.retry import backoff
 from .._transport.router import Router
 from .._types import Claim, GrantInfo, label
+from .acquire import ensure_slots
 from .core import Core
 from .handle import MIN_RELEASE_TIMEOUT, response_timeout
 from .metadata import client_metadata
@@ -167,18 +169,28 @@ async def _acquire_once(
         )
         err.ended = enum_name(response.ended)
         raise err
-    return _to_detached(response.grant, response.session_id)
+    grant = _to_detached(response.grant, response.session_id)
+    try:
+        ensure_slots(claims, grant.claims)
+    except HoldfastError:
+        with contextlib.suppress(HoldfastError):  # It then expires.
+            await release(core, strategy, grant.ref)
+        raise
+    return grant
 
 
 async def renew(core: Core, strategy: WaitStrategy, ref: str) -> Detached:
     """Restart the TTL of a detached grant."""
     grant_id, session_id = parse_ref(ref)
-    request = lock_pb.RenewRequest(
-        grant_id=grant_id, session_id=session_id, namespace=core.config.namespace
-    )
-    rpc = Command(lambda stubs: stubs.lock.renew(request))
+    rpc = renew_command(core.config.namespace, grant_id, session_id)
     response = await core.call(strategy, f"renew grant {grant_id}", CONTROL, rpc)
     return _to_detached(response.grant, session_id)
+
+
+def renew_command(namespace: str, grant_id: int, session_id: int) -> Command:
+    """Return the call that renews a grant of another session. It needs no request ID."""
+    request = lock_pb.RenewRequest(grant_id=grant_id, session_id=session_id, namespace=namespace)
+    return Command(lambda stubs: stubs.lock.renew(request))
 
 
 async def release(core: Core, strategy: WaitStrategy, ref: str) -> int:

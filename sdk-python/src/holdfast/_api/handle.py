@@ -128,13 +128,22 @@ async def end_release(core: Core, strategy: WaitStrategy, state: HandleState) ->
         raise copy_error(op.error)
 
 
-async def renew(core: Core, strategy: WaitStrategy, state: HandleState, opts: Options) -> None:
-    """Renew the lease, and those of the parents whose token the grant inherited."""
+async def renew(
+    core: Core,
+    strategy: WaitStrategy,
+    state: HandleState,
+    opts: Options,
+    metadata: str | None = None,
+) -> None:
+    """Renew the lease, and those of the session's parents whose token the grant inherited.
+
+    `metadata` replaces that of the grant (HF-5.7).
+    """
     ensure_held(core, state)
     hold, session = state.hold, session_of(state.hold)
     with session.lock:
-        ops = [renew_op(hold, opts.lease, opts.min_hold)]
-        ops += [renew_op(parent) for parent in hold.token_parents if parent.lease_ms]
+        ops = [renew_op(hold, opts.lease, opts.min_hold, metadata)]
+        ops += [renew_op(p) for p in hold.token_parents if p.lease_ms and p.session is session]
         ops[0].trace = state.trace
         for op in ops:
             session.batcher.submit(op)

@@ -26,7 +26,7 @@ from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, S
 from .blocks import OpenBlocks
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
-from .scope import current_caller, prune_blocks
+from .scope import current_caller
 
 _strategy = BlockingWait()
 
@@ -40,15 +40,8 @@ class Signal(SignalBase):
         return run_blocking(_strategy.wait(self._latch, timeout=seconds))
 
 
-class Handle(HandleBase):
-    """A held lock, and a context manager that releases it. Safe for concurrent use.
-
-    Any thread or task can enter the block, which moves the handle there (HF-11.5). Keep the handle
-    while you need the lock: if it is garbage collected, the lock is released within the TTL (HF-11.37).
-
-    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
-    if the lock was lost inside, unless another exception is propagating (HF-11.3).
-    """
+class HandleSignals(HandleBase):
+    """The signals of `Handle` and `BorrowedGrant`."""
 
     @property
     def lost(self) -> Signal:
@@ -71,6 +64,17 @@ class Handle(HandleBase):
         `release_request` for the details.
         """
         return Signal(self._state.release_requested, self)
+
+
+class Handle(HandleSignals):
+    """A held lock, and a context manager that releases it. Safe for concurrent use.
+
+    Any thread or task can enter the block, which moves the handle there (HF-11.5). Keep the handle
+    while you need the lock: if it is garbage collected, the lock is released within the TTL (HF-11.37).
+
+    Entering the block raises `LostError` if the lock is already lost. Leaving it raises `LostError`
+    if the lock was lost inside, unless another exception is propagating (HF-11.3).
+    """
 
     def release(self) -> None:
         """Release the lock. Does nothing if the handle is already released or lost.
@@ -151,11 +155,10 @@ class Handle(HandleBase):
         traceback: TracebackType | None,
     ) -> None:
         try:
-            self._leave()
-            run_blocking(handle_ops.leave(self._core, _strategy, self._state, exc is not None))
-        finally:
-            self._state.dispose()  # Completes a release that was interrupted.
-            prune_blocks()
+            run_blocking(self._exit(_strategy, failed=exc is not None))
+        except BaseException:
+            self._state.dispose()  # An interrupt may have kept `_exit` from starting.
+            raise
 
 
 class Acquirable(LockBase):
@@ -204,20 +207,26 @@ class Acquirable(LockBase):
     def __enter__(self) -> Handle:
         state = HandleState(in_block=True)
         try:
-            handle = self._acquire(self._defaults, state).__enter__()
-            self._blocks.add(state, handle)
-            return handle
+            return self._open_block(state)
         except BaseException:
             self._blocks.discard(state)
             raise
 
     def __exit__(self, *exc_info: Any) -> None:
         try:
-            handle = self._blocks.begin_exit(exc_info, failed=exc_info[0] is not None)
-            if handle is not None:
-                handle.__exit__(*exc_info)
+            self._close_block(exc_info)
         finally:
             self._blocks.finish_exit(exc_info)
+
+    def _open_block(self, state: HandleState) -> Handle:
+        handle = self._acquire(self._defaults, state).__enter__()
+        self._blocks.add(state, handle)
+        return handle
+
+    def _close_block(self, exc_info: tuple[Any, ...]) -> None:
+        handle = self._blocks.begin_exit(exc_info, failed=exc_info[0] is not None)
+        if handle is not None:
+            handle.__exit__(*exc_info)
 
 
 class Lock(Modes, Acquirable):

@@ -12,7 +12,7 @@ from typing import Any, Protocol, TypeAlias
 
 from .._errors import InvalidArgumentError
 from .._runtime.clock import Clock, system_clock
-from .._runtime.engine import Latch
+from .._runtime.engine import BlockingWait, Latch, run_blocking
 from .._session.requests import RequestOptions
 from .._session.state import HandleState
 from .._transport.credentials import TLSFiles
@@ -60,7 +60,8 @@ def in_seconds(options: Mapping[str, Any]) -> dict[str, Any]:
 class Cancel:
     """A thread-safe cancellation token for acquires, conversions and watches.
 
-    Pass it as `cancel`, and call its `cancel` method from another thread.
+    Pass it as `cancel`, and call its `cancel` method from another thread. `Election.lead` and
+    `Group.run` pass one to their function, to tell it when to stop.
     """
 
     def __init__(self) -> None:
@@ -74,6 +75,11 @@ class Cancel:
     def cancelled(self) -> bool:
         """Whether `cancel` was called."""
         return self._latch.is_set()
+
+    def wait(self, timeout: Seconds | None = None) -> bool:
+        """Block until `cancel` is called. Returns False after `timeout` seconds (default: no limit)."""
+        seconds = None if timeout is None else to_seconds(timeout, "timeout")
+        return run_blocking(BlockingWait().wait(self._latch, timeout=seconds))
 
 
 @dataclass(frozen=True)

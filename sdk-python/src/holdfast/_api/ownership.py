@@ -12,10 +12,11 @@ been handed to another task, so it is listed as enclosing only where it cannot c
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
-from .._errors import InvalidArgumentError, copy_error
+from .._errors import InvalidArgumentError, closed_error, copy_error
 from .._names import overlap, overlap_unshared
+from .._session.borrowed import BorrowedHold
 from .._session.session import session_of
 from .._session.state import HandleState, Hold, OwnerState
 from .._types import Claim
@@ -92,15 +93,25 @@ def resolve_owner(core: Core, claims: tuple[Claim, ...], opts: Options) -> Owner
     if opts.reentrant:
         with core.lock:
             own = list(core.reentrant_handles.get(current_caller().runner(), {}).items())
-        for state, acquired_by in (*around, *own):
-            if state.active and overlap(state.hold.claims, claims):
+        for state, acquired_by in (*around, *[held for held in own if held[0].active]):
+            if overlap(state.hold.claims, claims):
                 parents += (*acquired_by._parents, state)
                 enclosing += acquired_by._enclosing
         parents += [state for state in _active(enclosing) if overlap(state.hold.claims, claims)]
+    ensure_not_lost(core, parents)
     owner._parents = tuple(_active(parents))
     excluded = set(parents)
     owner._enclosing = tuple([state for state in _active(enclosing) if state not in excluded])
     return owner
+
+
+def ensure_not_lost(core: Core, parents: Sequence[HandleState]) -> None:
+    """Fail an acquire whose parent was lost, instead of taking the lock afresh (HF-5.6)."""
+    for state in dict.fromkeys(parents):
+        with state.hold.session.lock:
+            lost = state.hold.check()
+        if lost is not None and state.loss.is_set():
+            raise closed_error() if core.closing.is_set() else copy_error(lost)
 
 
 def _ensure_session_not_lost(core: Core, state: HandleState) -> None:
@@ -149,7 +160,10 @@ def listed_grants(
     def grants(states: Iterable[HandleState]) -> list[Hold]:
         holds = [s.granted for s in _active(states)]
         return [
-            h for h in reversed(holds) if h and h.session is session and h.owner is not owner_state
+            h
+            for h in reversed(holds)
+            if (h and h.session is session and h.owner is not owner_state)
+            or isinstance(h, BorrowedHold)
         ]
 
     with session.lock:

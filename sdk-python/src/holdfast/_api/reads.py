@@ -32,14 +32,19 @@ MAX_BUFFERED_EVENTS = 1024  # unread events at which a watch applies backpressur
 
 
 async def get_lock(
-    core: Core, strategy: WaitStrategy, name: str, *, stale: bool = False
+    core: Core,
+    strategy: WaitStrategy,
+    name: str,
+    *,
+    stale: bool = False,
+    cancel: Latch | None = None,
 ) -> LockInfo:
     request = lock_pb.GetLockRequest(name=name, namespace=core.config.namespace, stale=stale)
 
     def rpc(stubs: Stubs) -> Any:
         return stubs.lock.get_lock(request)
 
-    response = await core.call(strategy, f"get {name}", READ, rpc)
+    response = await core.call(strategy, f"get {name}", READ, rpc, cancel=cancel)
     return lock_from_proto(response.lock)
 
 
@@ -76,7 +81,13 @@ class Paginator(Generic[T]):
 
 
 def list_locks(
-    core: Core, strategy: WaitStrategy, prefix: str, *, page_size: int, stale: bool
+    core: Core,
+    strategy: WaitStrategy,
+    prefix: str,
+    *,
+    page_size: int,
+    stale: bool,
+    cancel: Latch | None = None,
 ) -> Paginator[LockInfo]:
     async def fetch(token: str) -> tuple[Sequence[LockInfo], str]:
         request = lock_pb.ListLocksRequest(
@@ -90,7 +101,7 @@ def list_locks(
         def rpc(stubs: Stubs) -> Any:
             return stubs.lock.list_locks(request)
 
-        response = await core.call(strategy, f"list {prefix}", READ, rpc)
+        response = await core.call(strategy, f"list {prefix}", READ, rpc, cancel=cancel)
         return [lock_from_proto(lock) for lock in response.locks], response.next_page_token
 
     return Paginator(fetch)
@@ -137,27 +148,34 @@ class Watcher:
 
     async def next(self, strategy: WaitStrategy, cancel: Cancel | None = None) -> LockEvent:
         """Return the next event. After COMPACTED the watch can continue; other errors end it."""
-        while True:
-            if self._pid != os.getpid():
-                raise error(Reason.CLOSED, "a watch cannot be used in a forked child")
-            if cancel is not None and cancel.cancelled:
-                raise EndOfStream
-            if self._closing.is_set():
-                raise closed_error()
-            arrived = self._arrived
-            if self._queue:
-                item = self._queue.popleft()
-                if len(self._queue) == MAX_BUFFERED_EVENTS // 2:
-                    self._engine.call_soon(self._resume_reading)
-                if isinstance(item, HoldfastError):
-                    raise item
-                return item
-            if self._job.done.is_set():
-                self._job.outcome()
-                raise EndOfStream
-            await strategy.wait(
-                arrived, self._job.done, self._closing, cancel._latch if cancel else None
-            )
+        while cancel is None or not cancel.cancelled:
+            wakeups = self.wakeups()
+            if (event := self.poll()) is not None:
+                return event
+            await strategy.wait(*wakeups, cancel._latch if cancel else None)
+        raise EndOfStream
+
+    def wakeups(self) -> tuple[Latch, ...]:
+        """Return the latches to wait for if the next call of `poll` returns None."""
+        return self._arrived, self._job.done, self._closing
+
+    def poll(self) -> LockEvent | None:
+        """Like `next`, but return None instead of waiting."""
+        if self._pid != os.getpid():
+            raise error(Reason.CLOSED, "a watch cannot be used in a forked child")
+        if self._closing.is_set():
+            raise closed_error()
+        if self._queue:
+            item = self._queue.popleft()
+            if len(self._queue) == MAX_BUFFERED_EVENTS // 2:
+                self._engine.call_soon(self._resume_reading)
+            if isinstance(item, HoldfastError):
+                raise item
+            return item
+        if self._job.done.is_set():
+            self._job.outcome()
+            raise EndOfStream
+        return None
 
     def close(self) -> None:
         self._users.discard(self._user)

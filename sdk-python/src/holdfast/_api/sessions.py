@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import secrets
+import threading
 import weakref
 from collections.abc import Iterable
 from typing import Any
@@ -46,6 +47,7 @@ async def open_session(
     engine: Engine,
     router: Router,
     sessions: weakref.WeakSet[Session],
+    lock: threading.RLock,
     telemetry: Telemetry,
 ) -> Session:
     """Open a session. Retries reuse the nonce, so a lost response cannot leak a second session."""
@@ -69,6 +71,7 @@ async def open_session(
         timing,
         engine=engine,
         transport=home,
+        lock=lock,
         clock=config.clock,
         log=config.logger,
         namespace=config.namespace,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Protocol
 
-from .._errors import HoldfastError, Reason, error
+from .._errors import HoldfastError, Reason, error, unsupported_error
 from .._gen.holdfast.v1.session_pb import SessionEventKind
 from .._gen.holdfast.v1.types_pb import Grant, Outcome
 from .._protoconv import (
@@ -12,6 +12,7 @@ from .._protoconv import (
     cycle_from_proto,
     duration_from_proto,
     enum_name,
+    error_from_proto,
     lost_reason_from_proto,
 )
 from .._types import REDACTED_NAME, CycleStep, Mode
@@ -57,7 +58,10 @@ class OutcomeHandler:
                 op.hold.update(result.grant, result.stamp)
                 if op.hold.lost is not None:
                     self._release_expired(op, op.hold.id)
-            self._session.batcher.finish(op, None)
+            failure = None
+            if op.request.has_field("metadata") and not result.metadata_set:
+                failure = unsupported_error(f"{op.label}: the server cannot change a grant's value")
+            self._session.batcher.finish(op, failure)
         elif op.kind is OpKind.RELEASE:
             if result.depth == 0:
                 self._session.pending_releases.pop(op.request.grant_id, None)
@@ -211,6 +215,8 @@ def record_blockers(op: Op, result: Any) -> None:
 
 def outcome_error(op: Op, result: Any) -> HoldfastError:
     """Return the error for an outcome other than GRANTED."""
+    if (failure := getattr(result, "error", None)) is not None:  # It failed as it waited (HF-4.15).
+        return error_from_proto(failure)
     name = enum_name(result.outcome).replace("SESSION_ENDED", "SESSION_EXPIRED")
     reason = Reason[name] if name in Reason.__members__ else Reason.INTERNAL
     e = error(reason, op.label)

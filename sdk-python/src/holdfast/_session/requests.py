@@ -79,10 +79,17 @@ def acquire_fields(opts: RequestOptions) -> dict[str, Any]:
     }
 
 
-def renew_op(hold: Hold, lease: float | None = None, min_hold: float | None = None) -> Op:
+def renew_op(
+    hold: Hold,
+    lease: float | None = None,
+    min_hold: float | None = None,
+    metadata: str | None = None,
+) -> Op:
     request = lock_pb.RenewRequest(
         grant_id=hold.id, lease=duration_to_proto(lease), min_hold=duration_to_proto(min_hold)
     )
+    if metadata is not None:
+        request.metadata = metadata
     return Op(OpKind.RENEW, hold.owner, hold.name, request, hold=hold)
 
 

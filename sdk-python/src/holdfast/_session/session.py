@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import threading
 import weakref
 from collections.abc import Callable, Coroutine, Iterator
 from typing import Any, cast
@@ -54,7 +55,8 @@ class Session:
     """An open session. Local times and durations are in nanoseconds unless stated otherwise.
 
     `lock` guards the session, its components, holds and operations, and any thread may take it.
-    Nothing blocks and no application code runs while it is held.
+    Nothing blocks and no application code runs while it is held. The sessions of a client share it,
+    because a grant can inherit the token of a borrowed grant.
     """
 
     def __init__(
@@ -64,6 +66,7 @@ class Session:
         *,
         engine: Engine,
         transport: Transport,
+        lock: threading.RLock,
         clock: Clock,
         log: logging.Logger,
         namespace: str,
@@ -83,7 +86,7 @@ class Session:
         self._on_loss = on_loss
         self._unreported_losses: list[Hold] = []
 
-        self.lock = native_rlock()
+        self.lock = lock
         self.ended: HoldfastError | None = None  # None while the session is live
         self.ended_with_locks = False
         self.finished = Latch()
