@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -90,6 +91,26 @@ def run_python(program: str, *arguments: str) -> None:
         check=False,
     )
     assert (done.returncode, done.stderr) == (0, ""), done.stdout + done.stderr
+
+
+def in_child(f: Callable[[], object]) -> str:
+    """Run a function in a forked child. Returns "ok" or a description of the failure."""
+    read, write = os.pipe()
+    pid = os.fork()
+    if pid == 0:
+        signal.alarm(30)  # Kill the child if it hangs.
+        try:
+            f()
+            output = "ok"
+        except BaseException as e:
+            output = f"{type(e).__name__}: {e}"
+        os.write(write, output.encode())
+        os._exit(0)
+    os.close(write)
+    with os.fdopen(read) as pipe:
+        output = pipe.read()
+    os.waitpid(pid, 0)
+    return output or "the child exited without a result"
 
 
 def open_sockets() -> int:

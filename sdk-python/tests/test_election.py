@@ -15,13 +15,14 @@ from holdfast._api import election as election_module
 from holdfast._api.reads import EndOfStream
 from holdfast._errors import Reason, error
 from holdfast._runtime.engine import BlockingWait, run_blocking
+from holdfast._session.outcome import OutcomeHandler
 
 
 def test_observer_survives_outage(url: str, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    get_leader = election_module.get_leader
+    leading_holder = election_module.leading_holder
 
     async def unavailable(*_: Any) -> None:
-        monkeypatch.setattr(election_module, "get_leader", get_leader)
+        monkeypatch.setattr(election_module, "leading_holder", leading_holder)
         await asyncio.wait_for(asyncio.to_thread(election.campaign, "one"), 30)
         raise error(Reason.UNAVAILABLE, "timed out waiting for a response")
 
@@ -32,7 +33,7 @@ def test_observer_survives_outage(url: str, name: str, monkeypatch: pytest.Monke
             await seen.aclose()
             return leader
 
-    monkeypatch.setattr(election_module, "get_leader", unavailable)
+    monkeypatch.setattr(election_module, "leading_holder", unavailable)
     with Client(url) as client:
         election = client.election(name)
         assert asyncio.run(first()).value == "one"
@@ -42,11 +43,11 @@ def test_observer_survives_outage(url: str, name: str, monkeypatch: pytest.Monke
 def test_observer_skips_reads_for_earlier_leaders(
     url: str, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    get_leader, reads = election_module.get_leader, []
+    leading_holder, reads = election_module.leading_holder, []
 
-    async def counted(*args: Any) -> holdfast.Leader | None:
-        reads.append(await get_leader(*args))
-        assert len(reads) == 1 or reads[-1] != reads[-2]
+    async def counted(*args: Any) -> holdfast.HolderInfo | None:
+        reads.append(await leading_holder(*args))
+        assert len(reads) == 1 or reads[-1].grant.id != reads[-2].grant.id
         return reads[-1]
 
     with Client(url) as client:
@@ -56,7 +57,7 @@ def test_observer_skips_reads_for_earlier_leaders(
         for value in ("one", "two", "three"):
             election.resign()
             election.campaign(value)
-        monkeypatch.setattr(election_module, "get_leader", counted)
+        monkeypatch.setattr(election_module, "leading_holder", counted)
         assert run_blocking(observer.next(BlockingWait())).value == "three"
         threading.Timer(0.3, cancel.cancel).start()
         with pytest.raises(EndOfStream):
@@ -111,3 +112,80 @@ async def test_resign_overtakes_a_campaign_task(url: str, other: Client, name: s
         with fails_with(Reason.CANCELLED):
             await campaign
         assert other.lock(name).try_acquire() is not None
+
+
+def test_observer_reports_values_and_vacancies(client: Client, other: Client, name: str) -> None:
+    """HF-11.46."""
+    election, seen = client.election(name), other.election(name).observe()
+    lead = election.campaign("one")
+    assert next(seen) == holdfast.Leader("one", lead.token, lead.session_id)
+    election.proclaim("two")
+    assert next(seen) == holdfast.Leader("two", lead.token, lead.session_id)
+    election.resign()
+    vacancy = next(seen)
+    assert (bool(vacancy), vacancy.vacant, vacancy.value, vacancy.token) == (False, True, "", 0)
+    election.campaign("three")
+    assert next(seen).value == "three"
+    seen.close()
+
+
+def test_nested_holder_is_no_new_leader(client: Client, other: Client, name: str) -> None:
+    election, seen = client.election(name), other.election(name).observe()
+    lead = election.campaign("one")
+    assert next(seen).value == "one"
+    nested = client.lock(name).acquire(parent=lead, metadata="nested")
+    following = in_thread(lambda: next(seen))
+    election.resign()
+    threading.Timer(0.2, nested.release).start()
+    assert following().vacant
+    seen.close()
+
+
+def test_proclaim_needs_a_term(client: Client, name: str) -> None:
+    election = client.election(name)
+    with fails_with(Reason.NOT_HOLDER):
+        election.proclaim("early")
+    lead = election.campaign("one")
+    for value in (7, "x" * 5000):
+        with fails_with(Reason.INVALID_ARGUMENT):
+            election.proclaim(value)
+    election.proclaim("")
+    assert election.leader().value == ""
+    client.admin.revoke_grant(lead.ref)
+    assert lead.lost.wait(20)
+    with fails_with(Reason.LOST):
+        election.proclaim("late")
+    election.resign()
+    with fails_with(Reason.NOT_HOLDER):
+        election.proclaim("late")
+
+
+def test_proclaim_fails_if_the_server_ignores_it(
+    client: Client, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    on_result = OutcomeHandler.on_result
+
+    def from_older_server(self: OutcomeHandler, op: Any, result: Any) -> None:
+        result.metadata_set = False
+        on_result(self, op, result)
+
+    election = client.election(name)
+    election.campaign("one")
+    with monkeypatch.context() as patch, fails_with(Reason.INTERNAL, "cannot change"):
+        patch.setattr(OutcomeHandler, "on_result", from_older_server)
+        election.proclaim("two")
+
+
+def test_candidates_are_in_queue_order(client: Client, other: Client, name: str) -> None:
+    election, pending = other.election(name), []
+    lead = client.election(name).campaign("leader")
+    for count, (value, priority) in enumerate([("a", 0), ("b", 0), ("urgent", 1)], 1):
+        pending.append(in_thread(lambda v=value, p=priority: election.campaign(v, priority=p)))
+        eventually(lambda n=count: waiters(client, name) == n)
+    assert client.election(name).candidates() == ["urgent", "a", "b"]
+    election.resign()
+    assert election.candidates() == []
+    for result in pending:
+        with fails_with(Reason.CANCELLED):
+            result()
+    lead.release()

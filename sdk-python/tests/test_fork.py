@@ -5,42 +5,20 @@ from __future__ import annotations
 import asyncio
 import multiprocessing
 import os
-import signal
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
 from multiprocessing.connection import Connection
 from pathlib import Path
 
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, run_python
+from conftest import eventually, fails_with, in_child, run_python
 from holdfast import AsyncClient, Client, LostReason, Reason
 from holdfast.testing import Server
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
-
-
-def in_child(f: Callable[[], object]) -> str:
-    """Run a function in a forked child. Returns "ok" or a description of the failure."""
-    read, write = os.pipe()
-    pid = os.fork()
-    if pid == 0:
-        signal.alarm(30)  # Kill the child if it hangs.
-        try:
-            f()
-            output = "ok"
-        except BaseException as e:
-            output = f"{type(e).__name__}: {e}"
-        os.write(write, output.encode())
-        os._exit(0)
-    os.close(write)
-    with os.fdopen(read) as pipe:
-        output = pipe.read()
-    os.waitpid(pid, 0)
-    return output or "the child exited without a result"
 
 
 def test_child_does_not_inherit_locks(url: str, name: str) -> None:

@@ -86,6 +86,20 @@ while client.get_lock(name).waiters:
 handle.release()
 lock.acquire(wait=20).release()
 """,
+    "a group runs its functions as greenlets": """
+holdfast._api.group_member.QUIET_PERIOD = 0.05
+both, running = gevent.event.Event(), set()
+def consume(partition, handle, stop):
+    running.add(gevent.getcurrent())
+    if len(running) == 2:
+        both.set()
+    stop.wait()
+    running.remove(gevent.getcurrent())
+member = gevent.spawn(client.group(name + "-group", 2).run, consume)
+assert both.wait(20) and all(g.parent is gevent.get_hub() for g in running)
+member.kill()
+assert not running and not client.get_lock(name + "-group").holders
+""",
     "on_lost can kill a greenlet": """
 handle, worker = lock.acquire(), gevent.spawn(time.sleep, 60)
 handle.on_lost(lambda reason: worker.kill())

@@ -379,8 +379,10 @@ def test_interleaved_generators_keep_the_stronger_lock(
         second.close()
         client.admin.revoke_grant(older.ref)
         assert older.lost.wait(20)
+        with pytest.raises(holdfast.LostError):  # HF-11.48
+            next(dependency(lock))
         second = dependency(lock)
-        newer = next(second)
+        newer = contextvars.Context().run(next, second)
     first.close()
     assert newer.held
     second.close()

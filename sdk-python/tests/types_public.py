@@ -37,6 +37,13 @@ def blocking(client: Client) -> None:
     assert_type(client.run(lambda: 1), int)
     assert_type(client.watch("a"), Generator[LockEvent, None, None])
     assert_type(client.acquire_detached("a", ttl=5.0).session_id, int)
+    with client.pool("a", ["x"]) as (item, permit), client.under("1-2") as grant:
+        assert_type((item, permit, grant), tuple[str, Handle, holdfast.BorrowedGrant])
+        client.lock_all(client.pool("b", range(2)), "c", parent=grant)
+    assert_type(client.election("a").lead("v", lambda handle, stop: handle.token), int)
+    client.group("a", 2).run(lambda partition, handle, stop: stop.wait())
+    client.group("a", 2).run(lambda partition, handle: None)  # type: ignore[arg-type, misc]
+    grant.release()  # type: ignore[attr-defined]
     client.lock("a").acquire(wait="5")  # type: ignore[arg-type]
     client.lock("a").acquire(waits=5)  # type: ignore[call-arg]
     client.locked("a", on_busy="wait")  # type: ignore[call-overload]
@@ -64,6 +71,8 @@ async def asynchronous(client: AsyncClient) -> None:
 
     assert_type(await work(1), str)
     assert_type(await asyncio.create_task(work(1)), str)
+    assert_type(await client.pool("a", [1]).try_acquire(), tuple[int, AsyncHandle] | None)
+    assert_type(await client.election("a").lead("v", lambda handle: work(handle.token)), str)
     assert_type(await skip(), str | None)
     assert_type(client.watch("a"), AsyncGenerator[LockEvent, None])
     f: Callable[[int], Coroutine[Any, Any, str]] = work

@@ -1,0 +1,140 @@
+"""`Election.lead` (HF-11.45)."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from typing import Any
+
+import pytest
+
+from conftest import eventually, fails_with, in_thread, waiters
+from holdfast import AsyncClient, AsyncHandle, Cancel, Client, Handle, Reason
+from holdfast._api import terms
+from holdfast._errors import error
+
+
+def test_campaigns_again_after_a_loss(client: Client, name: str) -> None:
+    election, tokens = client.election(name), []
+
+    def serve(handle: Handle, stop: Cancel) -> str:
+        tokens.append(handle.token)
+        with client.rlock(name) as inner:
+            assert inner.token == handle.token
+        if len(tokens) < 3:
+            client.admin.revoke_grant(handle.ref)
+            assert stop.wait(20)
+        if len(tokens) == 2:
+            raise ValueError("only logged")
+        return election.leader().value
+
+    assert election.lead("me", serve) == "me"
+    assert len(tokens) == 3
+    assert tokens == sorted(set(tokens))
+    assert election.leader() is None
+
+
+def test_proclaim_during_a_term(client: Client, name: str) -> None:
+    election = client.election(name)
+    assert election.lead("a", lambda *_: election.proclaim("b") or election.leader().value) == "b"
+
+
+@pytest.mark.parametrize("failure", [ValueError, KeyboardInterrupt])
+def test_failure_resigns(client: Client, name: str, failure: type[BaseException]) -> None:
+    def serve(*_: object) -> None:
+        raise failure
+
+    with pytest.raises(failure):
+        client.election(name).lead("me", serve)
+    assert client.election(name).leader() is None
+
+
+def test_only_transient_failures_are_retried(
+    client: Client, other: Client, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    acquire, reasons = terms.acquire, [Reason.UNAVAILABLE, Reason.QUOTA_EXCEEDED]
+
+    async def failing(*args: Any) -> Any:
+        if reasons:
+            raise error(reasons.pop())
+        return await acquire(*args)
+
+    monkeypatch.setattr(terms, "acquire", failing)
+    assert client.election(name).lead("me", lambda *_: reasons) == []
+    with fails_with(Reason.INVALID_NAME):
+        client.election("a//b").lead("me", print)
+    with other.lock(name), fails_with(Reason.HELD):
+        client.election(name).lead("me", print, wait=0)
+
+
+def test_cancel_and_close(client: Client, other: Client, name: str) -> None:
+    cancel = Cancel()
+    leading = in_thread(lambda: other.election(name).lead("a", lambda h, stop: stop.wait() and h.held))
+    eventually(client.election(name).leader)
+    waiting = in_thread(lambda: client.election(name).lead("b", print, cancel=cancel))
+    eventually(lambda: waiters(client, name) == 1)
+    cancel.cancel()
+    with fails_with(Reason.CANCELLED):
+        waiting()
+    other.close()
+    assert leading() is True
+
+
+def test_lazy_work_is_refused(client: Client, name: str) -> None:
+    def generator(*_: object) -> Any:
+        yield
+
+    async def coroutine(*_: object) -> None:
+        pass
+
+    for fn in (generator, coroutine, lambda *_: generator(), None):
+        with pytest.raises(TypeError):
+            client.election(name).lead("me", fn)
+    assert client.election(name).leader() is None
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
+def test_forked_child_does_not_campaign(client: Client, name: str) -> None:
+    parent, status = os.getpid(), 1
+
+    def serve(*_: object) -> int:
+        child = os.fork()
+        return child and os.waitpid(child, 0)[1]
+
+    try:
+        assert client.election(name).lead("me", serve, wait=5) == 0
+    except Exception as e:
+        if os.getpid() == parent:
+            raise
+        status = int(getattr(e, "reason", None) is not Reason.CLOSED)
+    finally:
+        if os.getpid() != parent:
+            os._exit(status)
+
+
+@pytest.mark.parametrize("end", ["cancel", "close"])
+async def test_task_finishes_before_the_release(url: str, name: str, end: str) -> None:
+    started: asyncio.Queue[AsyncHandle] = asyncio.Queue()
+    held_at_end = []
+
+    async def serve(handle: AsyncHandle) -> None:
+        started.put_nowait(handle)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0.05)
+            held_at_end.append(handle.held)
+
+    async with AsyncClient(url) as client:
+        lead = asyncio.create_task(client.election(name).lead("me", serve))
+        await client.admin.revoke_grant((await started.get()).ref)
+        second = await started.get()
+        if end == "cancel":
+            lead.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await lead
+        else:
+            await client.close()
+            with fails_with(Reason.CLOSED):
+                await lead
+        assert (held_at_end, second.released) == ([False, True], True)
