@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from client_extras import CLIENT_EXTRAS
-from flavors import is_async, resolve
+from flavors import is_async, resolve, run_blocking
 from gen.holdfast.conformance.v1 import driver_pb as pb
-from protobuf import Oneof
+from reports import Unsupported, send_event, send_report, set_error
 from rows import handle_to_proto, row, rows_of
 from state import (
     HandleEntry,
@@ -30,8 +30,10 @@ from state import (
     jobs,
     loop,
     owners,
+    pools,
     unhandled,
 )
+from work import work
 
 import holdfast
 from holdfast import DeadlockAction, Mode, fence
@@ -39,6 +41,9 @@ from holdfast import DeadlockAction, Mode, fence
 FEATURES = [
     "deadline",
     "election",
+    "pool",
+    "group",
+    "under",
     "explain",
     "run",
     "fence",
@@ -49,28 +54,10 @@ FEATURES = [
     "unhandled",
     *CLIENT_EXTRAS,
 ]
-UNSUPPORTED = "UNSUPPORTED"
 CLOSED_CLIENT_RETENTION = 30  # seconds for which a case may still query a closed client
 
-
-class Unsupported(Exception):
-    """The command is not supported, or refers to an unknown handle."""
-
-
 guard = fence.Guard()
-stdout_lock = threading.Lock()
 blocks_lock = threading.Lock()
-
-
-def send_report(**report: Any) -> None:
-    ((kind, value),) = report.items()
-    message = pb.Report(report=Oneof(kind, value)).to_binary()
-    with stdout_lock:
-        os.write(1, len(message).to_bytes(4, "big") + message)
-
-
-def send_event(kind: str, **fields: Any) -> None:
-    send_report(event=pb.Event(kind=pb.EventKind[kind], **fields))
 
 
 async def iterate(items: Any) -> AsyncIterator[Any]:
@@ -136,6 +123,7 @@ def forget(client: str) -> None:
     clients.pop(client, None)
     owners.pop(client, None)
     declarations.pop(client, None)
+    pools.pop(client, None)
     for handle in handles_by_client.pop(client, []):
         handles.pop(handle, None)
 
@@ -152,7 +140,13 @@ def tls_context(args: pb.Open) -> ssl.SSLContext:
 def build_lock(client: Any, claims: Any, reentrant: bool = False) -> Any:
     lock = client.rlock if reentrant else client.lock
     locks = [
-        client.semaphore(claim.name, claim.permits or None, take=claim.take)
+        client.semaphore(
+            claim.name,
+            claim.permits or None,
+            take=claim.take,
+            numbered=claim.numbered,
+            prefer_slots=claim.prefer_slots,
+        )
         if claim.take
         else lock(claim.name).mode(Mode(claim.mode))
         for claim in claims
@@ -237,6 +231,9 @@ async def acquire_handle(job: Job, args: pb.Acquire) -> str:
     if not is_async(client):
         options["cancel"] = job.cancel
     held, lock = HandleEntry(None), build_lock(client, args.claims, args.reentrant)
+    if args.items:
+        name, by_name = args.claims[0].name, pools.setdefault(args.client, {})
+        lock = by_name.setdefault(name, client.pool(name, args.items))
     async with caller_deadline(args, job, is_async(client)):
         if args.campaign:
             held.election = client.election(args.claims[0].name)
@@ -247,6 +244,8 @@ async def acquire_handle(job: Job, args: pb.Acquire) -> str:
             held.handle = await resolve(lock.acquire(**options))
     if held.handle is None:
         raise holdfast.BusyError("held")
+    if args.items:
+        held.item, held.handle = held.handle
     handles[args.handle] = held
     handles_by_client.setdefault(args.client, []).append(args.handle)
     held.handle.on_lost(lambda reason: send_event("LOST", handle=args.handle, lost=reason.value))
@@ -313,6 +312,9 @@ async def query(args: pb.Look) -> list[pb.Row]:
     if kind == "LEADER":
         leader = await resolve(client.election(args.name).leader(stale=args.stale))
         return [] if leader is None else rows_of(leader)
+    if kind == "CANDIDATES":
+        values = await resolve(client.election(args.name).candidates(stale=args.stale))
+        return [row(what="candidate", value=v, position=i) for i, v in enumerate(values, 1)]
     read = client.get_lock if kind == "LOCK" else client.explain_lock
     return rows_of(await resolve(read(args.name, stale=args.stale)))
 
@@ -345,11 +347,7 @@ async def run(job: Job, args: pb.Run, result: pb.Result) -> None:
                 held.append(await resolve(build_lock(client, [claim]).acquire(**options)))
                 if i == 0 and result.attempts == 1:
                     send_event("STEP", command=job.command.id)
-                    await (
-                        asyncio.to_thread(job.step.wait)
-                        if is_async(client)
-                        else resolve(job.step.wait())
-                    )
+                    await resolve((job.async_step if is_async(client) else job.step).wait())
         finally:
             for handle in reversed(held):
                 await resolve(handle.release())
@@ -419,13 +417,18 @@ async def execute(job: Job, result: pb.Result) -> str:
     elif kind == "cancel" or kind == "proceed":
         other = jobs.get(args.command)
         if other is not None:
-            other.stop() if kind == "cancel" else other.step.set()
+            other.stop() if kind == "cancel" else other.proceed(fail=args.fail)
     elif kind == "look":
         result.rows = await query(args)
     elif kind == "watch":
         await watch(job, args)
     elif kind == "run":
         await run(job, args, result)
+    elif kind == "work":
+        await work(job, args)
+    elif kind == "proclaim":
+        source = handles[args.handle] if args.handle else jobs[args.command]
+        await resolve(source.election.proclaim(args.value))
     elif kind == "fence":
         guard.check(
             args.resource, args.token, fence.Access.READ if args.read else fence.Access.WRITE
@@ -458,49 +461,6 @@ async def run_job(job: Job) -> None:
             job.task.uncancel()
     if handle in handles:
         result.handle = handle_to_proto(handles[handle].handle)
+        result.handle.item = handles[handle].item
     jobs.pop(command.id, None)
     send_report(result=result)
-
-
-def set_error(e: BaseException, result: pb.Result) -> None:
-    result.message = str(e)
-    result.reason = type(e).__name__
-    if isinstance(e, holdfast.HoldfastError):
-        result.reason = e.reason.value
-        result.failure = pb.Failure(
-            field=e.field,
-            limit=e.limit,
-            retry_after_ms=round(e.retry_after * 1000),
-            position=e.position,
-            lost=e.lost_reason.value if isinstance(e, holdfast.LostError) else "",
-            blockers=[
-                row(
-                    kind=b.kind,
-                    name=b.name,
-                    mode=b.mode.value,
-                    session=b.session_id,
-                    grant=b.grant_id,
-                )
-                for b in e.blockers
-            ],
-            cycle=[
-                row(session=s.session_id, name=s.claim.name, mode=s.claim.mode.value)
-                for s in e.cycle
-            ],
-            unavailable=isinstance(e, holdfast.UnavailableError),
-        )
-    elif isinstance(e, (asyncio.CancelledError, TimeoutError)):
-        result.reason = "CANCELLED"
-    elif isinstance(e, fence.StaleError):
-        result.reason = "STALE"
-    elif isinstance(e, Unsupported):
-        result.reason = UNSUPPORTED
-
-
-def run_blocking(coroutine: Any) -> Any:
-    """Run a coroutine that never suspends."""
-    try:
-        coroutine.send(None)
-    except StopIteration as done:
-        return done.value
-    raise RuntimeError("a blocking command suspended")

@@ -20,9 +20,10 @@ from pathlib import Path
 from typing import Any
 
 from client_extras import CLIENT_EXTRAS
-from commands import UNSUPPORTED, handle_name, run_blocking, run_job, send_report
-from flavors import is_async
+from commands import handle_name, run_job
+from flavors import is_async, run_blocking
 from gen.holdfast.conformance.v1 import driver_pb as pb
+from reports import UNSUPPORTED, send_report
 from state import Job, clients, handles, jobs, loop, unhandled
 
 INLINE_COMMANDS = ("hello", "open", "cancel", "proceed", "fence", "extra", "check")
@@ -80,6 +81,8 @@ def dispatch(job: Job) -> None:
     client = clients.get(getattr(command.action.value, "client", ""))
     held = handles.get(handle_name(command))
     asynchronous = is_async(client) or (held is not None and is_async(held.handle))
+    if command.action.field == "proclaim" and command.action.value.command in jobs:
+        asynchronous = is_async(jobs[command.action.value.command].election)
     if not command.line:
         (in_task if asynchronous else in_thread)(job)
         return

@@ -40,7 +40,8 @@ def rows_of(value: Any) -> list[pb.Row]:
     if isinstance(value, holdfast.Explanation):
         return _explanation(value)
     if isinstance(value, holdfast.Leader):
-        return [row(what="leader", value=value.value, token=value.token, session=value.session_id)]
+        v = value
+        return [row(what="leader", value=v.value, token=v.token, session=v.session_id, vacant=v.vacant)]
     e = value
     return [
         row(
@@ -152,4 +153,5 @@ def handle_to_proto(handle: holdfast.Handle | holdfast.AsyncHandle) -> pb.Handle
         release_reason=request.reason,
         revoke_in_ms=int((request.revoke_in or 0) * 1000),
         at_risk=handle.at_risk.is_set(),
+        slots=list(handle.slots),
     )

@@ -20,7 +20,14 @@ class Job:
         self.command = command
         self.cancel = Cancel()  # cancels a blocking call
         self.task: asyncio.Task[Any] | None = None  # runs an asyncio call
-        self.step = threading.Event()
+        self.step, self.async_step = threading.Event(), asyncio.Event()  # set by `Proceed`
+        self.fail = False  # whether that asked the functions of a `Work` to fail
+        self.election: Any = None  # of a `Work` that leads
+
+    def proceed(self, *, fail: bool) -> None:
+        self.fail = fail
+        self.step.set()
+        loop.call_soon_threadsafe(self.async_step.set)
 
     def stop(self) -> None:
         self.cancel.cancel()
@@ -37,6 +44,7 @@ class HandleEntry:
 
     def __init__(self, handle: Any, election: Any = None) -> None:
         self.handle, self.election = handle, election
+        self.item = ""  # from a pool
         self.block: contextvars.Context | None = None  # a context inside the handle's block
 
 
@@ -45,6 +53,7 @@ handles: dict[str, HandleEntry] = {}
 handles_by_client: dict[str, list[str]] = {}  # by client
 owners: dict[str, dict[str, holdfast.Owner]] = {}  # by client and name
 declarations: dict[str, dict[str, holdfast.Declaration]] = {}  # by client and job
+pools: dict[str, dict[str, Any]] = {}  # by client and name
 jobs: dict[int, Job] = {}
 loop = asyncio.new_event_loop()
 unhandled: list[object] = []
