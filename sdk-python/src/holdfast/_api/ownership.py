@@ -110,7 +110,7 @@ def ensure_not_lost(core: Core, parents: Sequence[HandleState]) -> None:
     for state in dict.fromkeys(parents):
         with state.hold.session.lock:
             lost = state.hold.check()
-        if lost is not None and state.loss.is_set():
+        if lost is not None and not state.released:
             raise closed_error() if core.closing.is_set() else copy_error(lost)
 
 
