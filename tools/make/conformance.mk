@@ -24,7 +24,7 @@ conformance-test: conformance-drivers
 conformance-e2e: conformance-drivers
 	$(CONFORMANCE) --min-level standard --nodes min --pairs=false --out .cache/conformance/other
 
-# Run all SDKs against one semaphore and one table of dining philosophers while killing leaders.
+# Run all SDKs against one semaphore and one table of dining philosophers while killing leaders, and then as one partition group.
 MIXED_RUN := go run ./conformance/cmd/mixed-run -sdk $(CONFORMANCE_SDKS)
 .PHONY: mixed-run
 mixed-run: conformance-drivers

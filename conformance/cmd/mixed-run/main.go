@@ -1,6 +1,7 @@
 // Command mixed-run makes every flavor of every SDK contend at once while it kills leaders. It checks
 // that a semaphore never exceeds its permits (HF-11.25), and that dining philosophers with declared
-// claims are never deadlock victims (HF-11.28). Run it from the repository root with `make mixed-run`.
+// claims are never deadlock victims (HF-11.28). The SDKs then form one partition group; see group.go.
+// Run it from the repository root with `make mixed-run`.
 package main
 
 import (
@@ -11,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -30,15 +32,16 @@ const (
 
 func main() {
 	sdks := flag.String("sdk", "go,java,python,ts", "SDKs to run")
-	kills := flag.Int("kills", 3, "number of leaders to kill")
+	kills := flag.Int("kills", 3, "number of leaders to kill under contention")
+	groupOnly := flag.Bool("group-only", false, "skip the contention")
 	flag.Parse()
-	if err := run(strings.Split(*sdks, ","), *kills); err != nil {
+	if err := run(strings.Split(*sdks, ","), *kills, *groupOnly); err != nil {
 		fmt.Fprintln(os.Stderr, "mixed-run:", err)
 		os.Exit(1)
 	}
 }
 
-func run(sdks []string, kills int) error {
+func run(sdks []string, kills int, groupOnly bool) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	cluster, err := servers.Start(ctx, "bin/holdfast", 3)
@@ -61,15 +64,35 @@ func run(sdks []string, kills int) error {
 			d.Kill()
 		}
 	}()
-	var clients []client
-	for _, sdk := range sdks {
+	// The group needs two more processes: one that is never disrupted, and one to kill.
+	for _, sdk := range append(slices.Clone(sdks), sdks[0], sdks[0]) {
 		d, err := driver.Start(ctx, sdk, []string{"conformance/drivers/" + sdk + "/run"})
 		if err != nil {
 			return err
 		}
 		drivers = append(drivers, d)
+	}
+	if !groupOnly {
+		if err := contend(ctx, cluster, urls, drivers[:len(sdks)], kills); err != nil {
+			return err
+		}
+	}
+	g := &group{cluster: cluster, urls: urls, history: history}
+	if err := g.run(ctx, drivers[:len(sdks)], drivers[len(sdks)], drivers[len(sdks)+1]); err != nil {
+		return err
+	}
+	if violations := history.Violations(); len(violations) > 0 {
+		return errors.New(strings.Join(violations, "\n"))
+	}
+	return nil
+}
+
+// contend runs the workload with a client for each flavor of each driver.
+func contend(ctx context.Context, cluster *servers.Cluster, urls []string, drivers []*driver.Driver, kills int) error {
+	var clients []client
+	for _, d := range drivers {
 		for _, flavor := range d.Info.GetFlavors() {
-			c := client{d, sdk + "/" + flavor}
+			c := client{d, d.Info.GetSdk() + "/" + flavor}
 			open := &pb.Open{Client: c.name, Flavor: flavor, Endpoints: urls, Namespace: namespace}
 			if _, err := c.call(ctx, &pb.Command{Action: &pb.Command_Open{Open: open}}); err != nil {
 				return err
@@ -80,9 +103,6 @@ func run(sdks []string, kills int) error {
 	w := newWorkload(clients)
 	if err := w.run(ctx, cluster, kills); err != nil {
 		return err
-	}
-	if violations := history.Violations(); len(violations) > 0 {
-		return errors.New(strings.Join(violations, "\n"))
 	}
 	fmt.Printf("%d clients, %d leader kills: %d semaphore grants with at most %d of %d permits in use; %d meals with no deadlock victim\n",
 		len(clients), kills, len(w.pool.tokens), w.pool.peak, permits, w.meals.Load())
