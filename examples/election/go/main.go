@@ -1,4 +1,4 @@
-// Election runs three candidates that lead in sequence, and an observer that reports each leader.
+// Election runs a leader that changes its value and resigns, and an observer that reports each change.
 //
 // It connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480). Run it with:
 //
@@ -13,14 +13,8 @@ import (
 	"log"
 	"os"
 	"strings"
-	"sync"
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-)
-
-const (
-	election   = "jobs/scheduler"
-	candidates = 3
 )
 
 func main() {
@@ -37,56 +31,29 @@ func run(ctx context.Context, endpoints []string, out io.Writer) error {
 	}
 	defer c.Close(ctx)
 
-	// Each leader resigns once the observer has seen it.
-	seen := make(map[string]chan struct{})
-	for i := range candidates {
-		seen[fmt.Sprintf("candidate-%d", i)] = make(chan struct{})
-	}
-	errs := make(chan error, candidates)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	for name, observed := range seen {
-		wg.Go(func() { errs <- campaign(ctx, endpoints, name, observed) })
-	}
+	election := c.Election("jobs/scheduler")
+	seen, led := make(chan struct{}, 2), make(chan error, 1) // The leader waits for the observer at each step.
+	go func() {
+		led <- election.Lead(ctx, "host-1 (starting)", func(ctx context.Context, _ *holdfast.Handle) error {
+			<-seen
+			if err := election.Proclaim(ctx, "host-1 (ready)"); err != nil {
+				return err
+			}
+			<-seen
+			return nil // Returning resigns.
+		})
+	}()
 
-	count := 0
-	for leader, err := range c.Election(election).Observe(ctx) {
+	for leader, err := range election.Observe(ctx) {
 		if err != nil {
 			return err
 		}
-		count++
-		fmt.Fprintf(out, "leader %d of %d\n", count, candidates)
-		close(seen[leader.Value])
-		if count == candidates {
+		if leader.Vacant {
 			break
 		}
+		fmt.Fprintln(out, "leader:", leader.Value)
+		seen <- struct{}{}
 	}
-	for range candidates {
-		if err := <-errs; err != nil {
-			return err
-		}
-	}
-	fmt.Fprintln(out, "all candidates have served as leader")
-	return nil
-}
-
-// campaign waits to be elected, leads until done is closed or leadership is lost, and resigns.
-func campaign(ctx context.Context, endpoints []string, name string, done <-chan struct{}) error {
-	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
-	if err != nil {
-		return err
-	}
-	defer c.Close(ctx)
-
-	e := c.Election(election)
-	h, err := e.Campaign(ctx, name)
-	if err != nil {
-		return err
-	}
-	select {
-	case <-done:
-	case <-h.Context().Done():
-		return context.Cause(h.Context())
-	}
-	return e.Resign(ctx)
+	fmt.Fprintln(out, "no leader")
+	return <-led
 }

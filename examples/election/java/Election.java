@@ -1,65 +1,37 @@
-import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.Watch;
 import dev.holdfast.info.Leader;
-import java.util.Map;
-import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 
 /**
- * Elects three candidates in succession while an observer watches.
+ * Runs a leader that changes its value and resigns, and an observer that reports each change.
  *
  * <p>Connects to $HOLDFAST_ENDPOINTS (default: http://127.0.0.1:7480).
  */
 public final class Election {
   private static final String[] ENDPOINTS =
       System.getenv().getOrDefault("HOLDFAST_ENDPOINTS", "http://127.0.0.1:7480").split(",");
-  private static final String ELECTION = "jobs/scheduler";
-  private static final int CANDIDATES = 3;
 
   private Election() {}
 
   public static void main(String[] args) {
-    // Each leader resigns once the observer has seen it.
-    Map<String, CompletableFuture<Void>> seen = new TreeMap<>();
-    for (int i = 0; i < CANDIDATES; i++) {
-      seen.put("candidate-" + i, new CompletableFuture<>());
-    }
-    CompletableFuture<?>[] campaigns = seen.entrySet().stream()
-        .map(e -> startCandidate(e.getKey(), e.getValue())).toArray(CompletableFuture<?>[]::new);
     try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
-        Watch<Leader> leaders = client.election(ELECTION).observe()) {
-      for (int count = 1; count <= CANDIDATES; count++) {
-        Leader leader = leaders.next();
-        System.out.println("leader " + count + " of " + CANDIDATES);
-        seen.get(leader.value()).complete(null);
-      }
-      CompletableFuture.allOf(campaigns).join();
-    }
-    System.out.println("all candidates have served as leader");
-  }
+        var election = client.election("jobs/scheduler");
+        Watch<Leader> leaders = election.observe()) {
+      Semaphore seen = new Semaphore(0); // The leader waits for the observer at each step.
+      var leading = election.leadAsync("host-1 (starting)", handle -> {
+        seen.acquire();
+        election.proclaim("host-1 (ready)");
+        seen.acquire(); // Returning resigns.
+      });
 
-  /** Starts a thread that campaigns, leads until {@code done} completes, and resigns. */
-  private static CompletableFuture<Void> startCandidate(String name, CompletableFuture<Void> done) {
-    CompletableFuture<Void> finished = new CompletableFuture<>();
-    new Thread(() -> {
-      try {
-        campaign(name, done);
-        finished.complete(null);
-      } catch (RuntimeException e) {
-        finished.completeExceptionally(e);
+      for (Leader leader = leaders.next(); !leader.vacant(); leader = leaders.next()) {
+        System.out.println("leader: " + leader.value());
+        seen.release();
       }
-    }).start();
-    return finished;
-  }
-
-  private static void campaign(String name, CompletableFuture<Void> done) {
-    try (HoldfastClient client = Holdfast.connect(ENDPOINTS);
-        Handle handle = client.election(ELECTION).campaign(name)) {
-      // Stop working if leadership is lost.
-      CompletableFuture.anyOf(done, handle.lost().toCompletableFuture()).join();
-      handle.check();
+      System.out.println("no leader");
+      leading.join();
     }
   }
 }

@@ -1,31 +1,28 @@
-// Leader election: three candidates lead one after another while an observer reports each leader.
+// Leader election: a leader changes its value and resigns, and an observer reports each change.
 //
 // Run with `npm run --prefix sdk-ts example election`.
+import { EventEmitter, on } from "node:events";
+
 import { createClient } from "@holdfast/client";
 
 const endpoints = (process.env["HOLDFAST_ENDPOINTS"] ?? "http://127.0.0.1:7480").split(",");
-const election = "jobs/scheduler";
-const candidates = ["candidate-1", "candidate-2", "candidate-3"];
-
-// Each leader resigns once the observer has seen it.
-const seen = new Map(candidates.map((name) => [name, new AbortController()]));
-const campaigns = [...seen].map(([name, { signal }]) => campaign(name, signal));
 
 await using client = createClient({ endpoints });
-let leaders = 0;
-for await (const leader of client.election(election).observe()) {
-  console.log(`leader ${++leaders} of ${candidates.length}`);
-  seen.get(leader.value)?.abort();
-  if (leaders === candidates.length) break;
-}
-await Promise.all(campaigns);
-console.log("all candidates have served as leader");
+const election = client.election("jobs/scheduler");
 
-/** Waits to become the leader, leads until `done` is aborted, and then resigns. */
-async function campaign(name: string, done: AbortSignal): Promise<void> {
-  await using client = createClient({ endpoints });
-  await using leadership = await client.election(election).campaign(name);
-  const stop = AbortSignal.any([done, leadership.signal]); // also stop if leadership is lost
-  if (!stop.aborted) await new Promise((resolve) => stop.addEventListener("abort", resolve));
-  leadership.check();
+// The leader waits for the observer at each step.
+const observer = new EventEmitter();
+const seen = on(observer, "seen");
+const leading = election.lead("host-1 (starting)", async () => {
+  await seen.next();
+  await election.proclaim("host-1 (ready)");
+  await seen.next(); // Returning resigns.
+});
+
+for await (const leader of election.observe()) {
+  if (leader.vacant) break;
+  console.log(`leader: ${leader.value}`);
+  observer.emit("seen");
 }
+console.log("no leader");
+await leading;
