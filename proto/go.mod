@@ -1,6 +1,6 @@
 module github.com/holdfast-dev/holdfast/proto
 
-go 1.26.0
+go 1.27.0
 
 require (
 	connectrpc.com/connect v1.21.1

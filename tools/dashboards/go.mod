@@ -1,5 +1,5 @@
 module github.com/holdfast-dev/holdfast/tools/dashboards
 
-go 1.26.0
+go 1.27.0
 
 require github.com/grafana/grafana-foundation-sdk/go v0.0.22

@@ -71,7 +71,7 @@ pin-modules:
 install-e2e:
 	$(GO_TEST) -count=1 ./server/test/install
 
-# The Go 1.26 race detector crashes when two threads fire timers in one synctest bubble
+# The race detector can crash when two threads fire timers in one synctest bubble
 # (golang/go#78156), so packages that use synctest run with -cpu 1. Races are still detected,
 # because detection relies on happens-before order and not on parallel execution.
 TEST_IMPORTS := go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}'
@@ -110,9 +110,7 @@ go-vulncheck: .bin/govulncheck
 FUZZTIME ?= 1m
 
 # Minimization is disabled because it pauses fuzzing for up to a minute per new input.
-# Go 1.26 can fail a run that has found nothing when its time ends (golang/go#75804).
 .PHONY: go-fuzz
-go-fuzz: export GOTOOLCHAIN := go1.27.1
 go-fuzz:
 	@git grep -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | while IFS=': ' read -r file _ name; do \
 		echo "== $$file $$name"; \

@@ -1,13 +1,13 @@
 module github.com/holdfast-dev/holdfast/tools/project
 
-go 1.26.0
+go 1.27.0
 
 require (
-	go.yaml.in/yaml/v3 v3.0.5
-	golang.org/x/tools v0.52.0
+	go.yaml.in/yaml/v3 v3.0.6
+	golang.org/x/tools v0.54.0
 )
 
 require (
-	golang.org/x/mod v0.42.0 // indirect
-	golang.org/x/sync v0.24.0 // indirect
+	golang.org/x/mod v0.44.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
 )

@@ -49,13 +49,13 @@ func TestReleaseRefusesOlderGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	runMake := func(args ...string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-C", "../../..", "RELEASE_GO=go1.26.12"}, args...)...)
+		cmd := exec.CommandContext(t.Context(), "make", append([]string{"-C", "../../..", "RELEASE_GO=go1.27.5"}, args...)...)
 		cmd.Env = []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "GOTOOLCHAIN=local"}
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}
-	const refusal = "a release requires go1.26.12"
-	for version, accepted := range map[string]bool{"go1.26.8": false, "go1.26.12": true, "go1.26.100": true, "go1.27.0": false, "go1.26rc1": false} {
+	const refusal = "a release requires go1.27.5"
+	for version, accepted := range map[string]bool{"go1.27.4": false, "go1.27.5": true, "go1.27.100": true, "go1.28.0": false, "go1.27rc1": false} {
 		if out, err := runMake("release-go", "GOTOOLCHAIN="+version); (err == nil) != accepted || strings.Contains(out, refusal) == accepted {
 			t.Errorf("%s: got %v, want it accepted: %t\n%s", version, err, accepted, out)
 		}

@@ -5,7 +5,7 @@ export RELEASE_LDFLAGS := -s -w -X main.version=$(RELEASE_VERSION)
 
 # The Go release that compiles the artifacts and the image. The go command downloads it if necessary.
 # `make release GOTOOLCHAIN=local` uses the installed Go, unless that is older.
-export RELEASE_GO := go1.26.12
+export RELEASE_GO := go1.27.5
 release-go release-build image-context govulncheck: export GOTOOLCHAIN := $(RELEASE_GO)
 
 # The inputs of GoReleaser, which requires dist to be empty when it starts.

@@ -1,6 +1,6 @@
 module github.com/holdfast-dev/holdfast/examples/integrations/tests/redis_clients/contender
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/bsm/redislock v0.10.0
