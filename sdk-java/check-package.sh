@@ -24,9 +24,8 @@ application() {
 # succeeds PATTERN ARGS and fails PATTERN ARGS run Java and match its output.
 succeeds() {
   local out
-  out=$(java "${@:2}" 2> stderr) && [[ $out == $1 ]] || fail "expected: $1" "got: $out" "$(cat stderr)"
-  # Newer JDKs print warnings of their own about Netty and protobuf.
-  ! grep -v -e '^WARNING: ' -e 'Picked up ' -e '^$' stderr || fail "unexpected output on stderr"
+  out=$(java --enable-native-access=ALL-UNNAMED "${@:2}" 2> stderr) && [[ $out == $1 ]] || fail "expected: $1" "got: $out" "$(cat stderr)"
+  ! grep -v -e 'Picked up ' -e '^$' stderr || fail "unexpected output on stderr"
 }
 fails() {
   local out
@@ -35,6 +34,7 @@ fails() {
 
 # Fetch everything that the builds below need, and ask Maven where the user's repository is.
 log=$(mvn -B -X package install:help dependency:get -Dmaven.test.skip -Dartifact=io.grpc:grpc-stub:$old_grpc) || fail "$log"
+log+=$(mvn -B -N dependency:get -Dartifact="io.grpc:grpc-protobuf:$(readme xml 2 | sed -n 's|.*<version>\(.*\)<.*|\1|p')") || fail "$log"
 fetched=$(sed -n 's/.*Using local repository at //p' <<< "$log")
 cat > "$work/settings.xml" <<SETTINGS
 <settings>
@@ -70,7 +70,8 @@ succeeds 'held with token [1-9]*' -cp 'readme/target/classes:readme/target/lib/*
 cp -r "$sdk/consumer" consumer
 mvn -f consumer process-classes
 classes=consumer/target/classes
-succeeds 'works as module dev.holdfast.client' --module-path $classes:consumer/target/lib --module consumer/consumer.Main
+succeeds 'works as module dev.holdfast.client' --enable-native-access=io.grpc.netty.shaded \
+  --module-path $classes:consumer/target/lib --module consumer/consumer.Main
 succeeds 'works on the class path' -cp "$classes:consumer/target/lib/*" consumer.Main
 jar xf consumer/target/lib/holdfast-client-*.jar META-INF/LICENSE
 cmp META-INF/LICENSE "$sdk/../LICENSE"
@@ -97,5 +98,13 @@ mkdir merged # like a merged jar, unpacked classes have no version
 fails '*cannot load gRPC*grpc-bom*Holdfast.connect*' -cp "$classes:merged:mixed/target/lib/*" consumer.Main
 application aligned "$(readme xml 2)$dependencies"
 succeeds 'works on the class path' -cp "$classes:aligned/target/lib/*" consumer.Main
+
+# A grpc-protobuf that is declared first replaces the client's protobuf with its own.
+application protobuf "$(readme xml 2)<dependencies>
+  <dependency><groupId>io.grpc</groupId><artifactId>grpc-protobuf</artifactId></dependency>
+  $(readme xml 1)
+</dependencies>"
+ls protobuf/target/lib/protobuf-java-3.* > /dev/null || fail "gRPC no longer uses protobuf 3: raise protobuf.oldest"
+succeeds 'works on the class path' --sun-misc-unsafe-memory-access=allow -cp "$classes:protobuf/target/lib/*" consumer.Main
 
 echo "the package works as the README describes, on the module path and on the class path"

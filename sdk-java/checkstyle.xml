@@ -48,9 +48,5 @@
       <property name="caseIndent" value="2"/>
       <property name="forceStrictCondition" value="false"/>
     </module>
-    <!-- A virtual thread that blocks inside synchronized pins its carrier on JDK 21 to 23. -->
-    <module name="IllegalToken">
-      <property name="tokens" value="LITERAL_SYNCHRONIZED"/>
-    </module>
   </module>
 </module>

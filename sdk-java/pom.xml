@@ -25,25 +25,28 @@
 
   <properties>
     <sdk.directory>${project.basedir}/..</sdk.directory>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <!-- Test output goes to target/surefire-reports. -->
     <maven.test.redirectTestOutputToFile>true</maven.test.redirectTestOutputToFile>
     <!-- Tests are too short to benefit from the C2 compiler. -->
-    <test.jvm.options>-XX:TieredStopAtLevel=1</test.jvm.options>
+    <test.jvm.options>-XX:TieredStopAtLevel=1 --enable-native-access=ALL-UNNAMED</test.jvm.options>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
 
-    <grpc.version>1.85.1</grpc.version>
-    <!-- Also the protoc version. Its generated code runs on both protobuf 3.25 and 4. -->
-    <protobuf.version>3.25.9</protobuf.version>
+    <grpc.version>1.86.0</grpc.version>
+    <protobuf.version>4.37.1</protobuf.version>
+    <!-- The protobuf that gRPC depends on, and that may therefore replace ours in an application. See DESIGN.md. -->
+    <protobuf.oldest>3.25.9</protobuf.oldest>
+    <protoc.version>${protobuf.oldest}</protoc.version>
     <!-- The platform of the protoc executable. The profiles below override these defaults. -->
     <protoc.os>linux</protoc.os>
     <protoc.arch>x86_64</protoc.arch>
     <failsafe.version>3.3.2</failsafe.version>
-    <opentelemetry.version>1.68.0</opentelemetry.version>
+    <opentelemetry.version>1.69.1</opentelemetry.version>
     <junit.version>6.1.3</junit.version>
-    <jspecify.version>1.0.0</jspecify.version>
-    <sqlite.version>3.54.1.0</sqlite.version>
+    <jspecify.version>1.0.1</jspecify.version>
+    <checkstyle.version>14.6.0</checkstyle.version>
+    <sqlite.version>3.55.0.0</sqlite.version>
   </properties>
 
   <dependencyManagement>
@@ -88,12 +91,31 @@
   </dependencyManagement>
 
   <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-enforcer-plugin</artifactId>
+        <version>3.8.0</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>enforce</goal>
+            </goals>
+            <configuration>
+              <rules>
+                <requireJavaVersion><version>${maven.compiler.release}</version></requireJavaVersion>
+                <requireMavenVersion><version>3.10</version></requireMavenVersion>
+              </rules>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
     <pluginManagement>
       <plugins>
         <plugin>
           <groupId>org.codehaus.mojo</groupId>
           <artifactId>build-helper-maven-plugin</artifactId>
-          <version>3.6.2</version>
+          <version>3.9.1</version>
           <executions>
             <execution>
               <id>add-messages</id>
@@ -110,7 +132,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-antrun-plugin</artifactId>
-          <version>3.1.0</version>
+          <version>3.2.0</version>
           <executions>
             <execution>
               <id>generate-messages</id>
@@ -121,7 +143,7 @@
               <configuration>
                 <target>
                   <property name="target" location="${project.build.directory}"/>
-                  <property name="protoc" location="${project.build.directory}/protoc/protoc-${protobuf.version}-${protoc.os}-${protoc.arch}.exe"/>
+                  <property name="protoc" location="${project.build.directory}/protoc/protoc-${protoc.version}-${protoc.os}-${protoc.arch}.exe"/>
                   <ant antfile="${sdk.directory}/protoc.xml" target="${project.artifactId}"/>
                 </target>
               </configuration>
@@ -142,7 +164,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId>
-          <version>3.6.1</version>
+          <version>3.7.0</version>
         </plugin>
         <plugin>
           <artifactId>maven-jar-plugin</artifactId>
@@ -150,7 +172,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-source-plugin</artifactId>
-          <version>3.4.0</version>
+          <version>3.5.0</version>
         </plugin>
         <plugin>
           <artifactId>maven-javadoc-plugin</artifactId>
@@ -180,6 +202,13 @@
             <violationSeverity>warning</violationSeverity>
             <consoleOutput>true</consoleOutput>
           </configuration>
+          <dependencies>
+            <dependency>
+              <groupId>com.puppycrawl.tools</groupId>
+              <artifactId>checkstyle</artifactId>
+              <version>${checkstyle.version}</version>
+            </dependency>
+          </dependencies>
         </plugin>
         <plugin>
           <artifactId>maven-install-plugin</artifactId>
@@ -200,7 +229,7 @@
                 <goal>copy</goal>
               </goals>
               <configuration>
-                <artifact>com.google.protobuf:protoc:${protobuf.version}:exe:${protoc.os}-${protoc.arch}</artifact>
+                <artifact>com.google.protobuf:protoc:${protoc.version}:exe:${protoc.os}-${protoc.arch}</artifact>
                 <outputDirectory>${project.build.directory}/protoc</outputDirectory>
               </configuration>
             </execution>
@@ -208,7 +237,7 @@
         </plugin>
         <plugin>
           <artifactId>maven-site-plugin</artifactId>
-          <version>3.21.0</version>
+          <version>3.22.0</version>
         </plugin>
       </plugins>
     </pluginManagement>

@@ -1,8 +1,8 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!--
-  Generates protobuf messages into target/generated-sources/protobuf. Maven runs this Ant script, because the maintained
-  protobuf plugin needs Maven 3.9. The Java options are added to a copy of the schema: they name packages that are
-  private to this SDK, and code that users generate from the same schema must not clash with those.
+  Generates protobuf messages into target/generated-sources/protobuf. The Java options are added to a copy of the
+  schema: they name packages that are private to this SDK, and code that users generate from the same schema must not
+  clash with those.
 -->
 <project name="protoc">
   <dirname property="sdk" file="${ant.file.protoc}"/>

@@ -80,6 +80,19 @@
       <!-- Message generation is configured in the parent POM. -->
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>fetch-oldest-protobuf</id>
+            <phase>initialize</phase>
+            <goals>
+              <goal>copy</goal>
+            </goals>
+            <configuration>
+              <artifact>com.google.protobuf:protobuf-java:${protobuf.oldest}</artifact>
+              <outputDirectory>${project.build.directory}/protoc</outputDirectory>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-antrun-plugin</artifactId>
@@ -99,6 +112,15 @@
         </configuration>
         <executions>
           <execution>
+            <id>default-compile</id>
+            <configuration>
+              <!-- Messages that are compiled against protobuf 4 do not link with 3.25. -->
+              <compilerArgs combine.children="append">
+                <arg>--patch-module=com.google.protobuf=${project.build.directory}/protoc/protobuf-java-${protobuf.oldest}.jar</arg>
+              </compilerArgs>
+            </configuration>
+          </execution>
+          <execution>
             <id>default-testCompile</id>
             <configuration>
               <useModulePath>false</useModulePath>
@@ -111,7 +133,7 @@
         <configuration>
           <!-- Tests use internal packages. The consumer project covers the module path. -->
           <useModulePath>false</useModulePath>
-          <!-- On a machine with two CPUs, CompletableFuture would otherwise bypass the common pool. -->
+          <!-- ScopeTest needs a known number of workers in the common pool. -->
           <argLine>${test.jvm.options} -Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
         </configuration>
       </plugin>

@@ -31,8 +31,8 @@
     <!-- The versions of the `latest` module, the example and ShedLock's own test suites. -->
     <shedlock.version>7.12.0</shedlock.version>
     <shedlock-test-support.version>6.6.1</shedlock-test-support.version>
-    <spring-boot.version>4.2.0</spring-boot.version>
-    <spring-integration.version>7.2.0</spring-integration.version>
+    <spring-boot.version>4.2.1</spring-boot.version>
+    <spring-integration.version>7.2.1</spring-integration.version>
     <assertj.version>3.27.7</assertj.version>
   </properties>
 

@@ -1,12 +1,8 @@
-# Java SDK. Requires JDK 17 or later and Maven 3.8 or later.
+# Java SDK. Requires JDK 25 or later and Maven 3.10 or later.
 
-# Stop Maven from writing ANSI reset codes to logs.
-export MAVEN_OPTS += -Djansi.noreset=true
 # Builds are too short to benefit from the C2 compiler or a concurrent garbage collector.
 export MAVEN_OPTS += -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
 MVN := mvn -q -B -C -f sdk-java/pom.xml
-# A JDK with virtual threads. Without one, those tests run on platform threads.
-export HOLDFAST_JAVA21 ?= $(firstword $(wildcard /usr/lib/jvm/*2[1-9]*/bin/java))
 
 # Build the SDK and its conformance driver. The driver runs from its own copy of the SDK's jar, so
 # the other targets can run at the same time as the conformance suite.
@@ -17,7 +13,6 @@ java-driver:
 .PHONY: java-test
 java-test: build
 	$(MVN) test -DexcludedGroups=e2e
-	@[[ -n "$$HOLDFAST_JAVA21" ]] || echo "JDK 21 or later not found: virtual threads were not tested"
 
 # Run the examples and README snippets, then follow the README's install steps.
 .PHONY: java-e2e

@@ -16,6 +16,7 @@
 
   <properties>
     <sdk.directory>${project.basedir}/../../../sdk-java</sdk.directory>
+    <protoc.version>${protobuf.version}</protoc.version>
   </properties>
 
   <dependencies>
@@ -44,7 +45,8 @@
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
           <compilerArgs>
-            <arg>-Xlint:all</arg>
+            <!-- Generated messages cause these two warnings. -->
+            <arg>-Xlint:all,-serial,-fallthrough</arg>
             <arg>-Werror</arg>
           </compilerArgs>
         </configuration>

@@ -82,7 +82,7 @@ class DocsTest {
         javac.getStandardFileManager(null, null, StandardCharsets.UTF_8)) {
       // A snippet need not use the exception variable or the handle that it shows.
       List<String> options = List.of("-d", dir.toString(), "-Werror", "-Xlint:all,-try,-processing",
-          "-proc:none", "--release", "17", "-cp", System.getProperty("java.class.path"));
+          "-proc:none", "-cp", System.getProperty("java.class.path"));
       StringBuilder output = new StringBuilder();
       boolean compiled = javac.getTask(null, files, d -> output.append(d).append('\n'), options, null,
           files.getJavaFileObjectsFromPaths(listed(sources))).call();

@@ -58,7 +58,7 @@ class ScopeTest {
   @Test
   void blockedWorkerRunsNoOtherTask() throws Exception {
     ForkJoinPool pool = ForkJoinPool.commonPool();
-    assertEquals(2, pool.getParallelism(), "set in pom.xml so that futures use the common pool");
+    assertEquals(2, pool.getParallelism(), "set in pom.xml");
     CompletableFuture<Void> done = new CompletableFuture<>();
     CompletableFuture<Void> occupied = new CompletableFuture<>();
     pool.execute(() -> { // occupies the second worker so that it cannot steal the task

@@ -13,27 +13,20 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
 
-/**
- * Runs 200 contending threads, which are virtual if the JDK supports that. With a single carrier thread, the
- * program hangs if a waiting thread pins the carrier.
- */
+/** Runs 200 contending virtual threads. With a single carrier, the program hangs if a waiting thread pins it. */
 final class VirtualThreads {
   private static final int THREADS = 200;
 
   private VirtualThreads() {}
 
-  public static void main(String[] args) throws Exception {
-    System.out.println(run(args[0]));
-  }
-
-  static String run(String url) throws Exception {
+  static void main(String[] args) throws Exception {
     Set<Long> tokens = ConcurrentHashMap.newKeySet();
     ConcurrentLinkedQueue<Throwable> failures = new ConcurrentLinkedQueue<>();
-    try (HoldfastClient client = Holdfast.connect(url)) {
+    try (HoldfastClient client = Holdfast.connect(args[0])) {
       List<Thread> threads = new ArrayList<>();
       for (int i = 0; i < THREADS; i++) {
         String name = "virtual/" + i % 4;
-        threads.add(start(() -> {
+        threads.add(Thread.startVirtualThread(() -> {
           try (Handle outer = client.lock(name).acquire(); Handle inner = client.reentrantLock(name).acquire()) {
             if (outer.token() != inner.token() || !tokens.add(outer.token())) {
               throw new IllegalStateException("expected a separate owner for each thread");
@@ -53,7 +46,7 @@ final class VirtualThreads {
     if (!failures.isEmpty() || tokens.size() != THREADS) {
       throw new IllegalStateException(tokens.size() + " threads held a lock", failures.peek());
     }
-    return tokens.size() + (isSupported() ? " virtual" : " platform") + " threads";
+    IO.println(tokens.size() + " virtual threads");
   }
 
   /** A thread inherits nothing from its creator or from earlier threads on its carrier, unless it names a parent. */
@@ -62,7 +55,7 @@ final class VirtualThreads {
     HoldfastLock child = lock.with(AcquireOptions.defaults().parent(lock.acquire()));
     List<Boolean> entered = new ArrayList<>();
     for (HoldfastLock attempt : List.of(lock, child, child)) {
-      start(() -> entered.add(attempt.tryAcquire().isPresent())).join();
+      Thread.startVirtualThread(() -> entered.add(attempt.tryAcquire().isPresent())).join();
     }
     client.closeNow();
     if (!entered.equals(List.of(false, true, false))) {
@@ -74,7 +67,7 @@ final class VirtualThreads {
     Lock held = client.lock("virtual/held").asLock();
     held.lock();
     CountDownLatch cancelled = new CountDownLatch(1);
-    Thread waiting = start(() -> {
+    Thread waiting = Thread.startVirtualThread(() -> {
       try {
         client.lock("virtual/held").acquire().release();
       } catch (HoldfastException e) {
@@ -88,23 +81,5 @@ final class VirtualThreads {
       throw new IllegalStateException("interrupt did not cancel the wait");
     }
     held.unlock();
-  }
-
-  static boolean isSupported() {
-    return Runtime.version().feature() >= 21;
-  }
-
-  /** Calls Thread.startVirtualThread by reflection, because this code compiles for JDK 17. */
-  private static Thread start(Runnable task) {
-    if (!isSupported()) {
-      Thread t = new Thread(task);
-      t.start();
-      return t;
-    }
-    try {
-      return (Thread) Thread.class.getMethod("startVirtualThread", Runnable.class).invoke(null, task);
-    } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException(e);
-    }
   }
 }

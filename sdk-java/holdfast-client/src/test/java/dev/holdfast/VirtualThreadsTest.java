@@ -9,33 +9,15 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestReporter;
 import org.junit.jupiter.api.io.TempDir;
 
-/**
- * HF-11.5: each virtual thread is an owner, and waiting does not pin its carrier. On JDK 17 the test runs the JVM
- * in $HOLDFAST_JAVA21, or falls back to platform threads if that is unset.
- */
+/** HF-11.5: each virtual thread is an owner, and waiting does not pin its carrier. */
 class VirtualThreadsTest {
   @TempDir Path dir;
 
   @Test
-  void threadsWaitForEachOther(TestReporter reporter) throws Exception {
-    String newer = System.getenv("HOLDFAST_JAVA21");
-    String output;
-    if (VirtualThreads.isSupported() || newer == null || newer.isEmpty()) {
-      output = VirtualThreads.run(TestServer.url());
-    } else {
-      output = runWith(newer);
-      assertEquals("200 virtual threads", output);
-    }
-    reporter.publishEntry("ran with", output);
-    if (output.contains("platform")) {
-      System.out.println("no JDK 21 or later was named by HOLDFAST_JAVA21: platform threads only");
-    }
-  }
-
-  private String runWith(String java) throws Exception {
+  void threadsWaitForEachOther() throws Exception {
+    String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
     File errors = dir.resolve("errors").toFile();
     Process process = new ProcessBuilder(java, "-XX:TieredStopAtLevel=1", "-Djdk.virtualThreadScheduler.parallelism=1",
         "-Djdk.virtualThreadScheduler.maxPoolSize=1", "-cp", System.getProperty("java.class.path"),
@@ -43,6 +25,6 @@ class VirtualThreadsTest {
     String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
     assertTrue(process.waitFor(60, TimeUnit.SECONDS));
     assertEquals(0, process.exitValue(), Files.readString(errors.toPath()));
-    return output.strip();
+    assertEquals("200 virtual threads", output.strip());
   }
 }

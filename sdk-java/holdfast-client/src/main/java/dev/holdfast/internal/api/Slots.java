@@ -25,7 +25,7 @@ final class Slots {
         return Reason.INTERNAL.exception(new Details().hint("upgrade the cluster")
             .message(wanted.name() + ": the server does not support numbered permits, so the grant was released"));
       }
-      if (wanted.permits() > 0 && slots.get(slots.size() - 1) >= wanted.permits()) {
+      if (wanted.permits() > 0 && slots.getLast() >= wanted.permits()) {
         return Reason.PERMITS_MISMATCH.exception(wanted.name() + ": the slots " + slots + " are not all below "
             + wanted.permits() + ", so the grant was released");
       }

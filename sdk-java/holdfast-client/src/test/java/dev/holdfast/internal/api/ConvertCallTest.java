@@ -83,7 +83,7 @@ class ConvertCallTest {
   private OperationResult respond(Operation o) {
     Stamp.Builder stamp = Stamp.newBuilder().setIndex(++index).setTimeMs(1000);
     if (o.hasAcquire()) { // re-enters grant 1 if it is exclusive, and otherwise gets grant 2
-      boolean covered = held.containsKey(1L) && converted.get(converted.size() - 1) == Mode.EXCLUSIVE;
+      boolean covered = held.containsKey(1L) && converted.getLast() == Mode.EXCLUSIVE;
       long id = covered ? 1 : 2;
       held.merge(id, 1, Integer::sum);
       return granted(grant(Mode.EXCLUSIVE).setId(id), index);
@@ -94,7 +94,7 @@ class ConvertCallTest {
     }
     if (o.hasCancel()) {
       return OperationResult.newBuilder().setCancel(CancelResponse.newBuilder().setStamp(stamp)
-          .setOutcome(Outcome.OUTCOME_GRANTED).setGrant(grant(converted.get(converted.size() - 1)))).build();
+          .setOutcome(Outcome.OUTCOME_GRANTED).setGrant(grant(converted.getLast()))).build();
     }
     converted.add(ProtoConv.toMode(o.getConvert().getMode()));
     return OperationResult.newBuilder().setConvert(ConvertResponse.newBuilder().setStamp(stamp)

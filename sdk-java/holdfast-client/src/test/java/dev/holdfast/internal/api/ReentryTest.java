@@ -59,7 +59,7 @@ class ReentryTest {
   private List<Operation> pendingBatch() {
     env.time.runDue();
     assertTrue(env.server.hasPending(Method.EXECUTE));
-    return env.server.batches.get(env.server.batches.size() - 1).getOperationsList();
+    return env.server.batches.getLast().getOperationsList();
   }
 
   /** A downgrade would admit other owners while the outer handle still relies on its mode. */

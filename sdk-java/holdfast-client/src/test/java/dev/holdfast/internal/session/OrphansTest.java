@@ -57,7 +57,7 @@ class OrphansTest {
     read.getLockBuilder().setHoldersTotal(1).addHoldersBuilder()
         .setSessionId(env.session.id).setOwner(env.ownerState.key).setGrant(Grant.newBuilder().setId(1));
     env.server.respond(Method.GET_LOCK, read.build());
-    List<Operation> last = env.server.batches.get(env.server.batches.size() - 1).getOperationsList();
+    List<Operation> last = env.server.batches.getLast().getOperationsList();
     assertEquals(1, last.get(0).getRelease().getGrantId());
   }
 

@@ -72,7 +72,7 @@ class OutcomesTest {
   }
 
   private List<Operation> lastBatch() {
-    return env.server.batches.get(env.server.batches.size() - 1).getOperationsList();
+    return env.server.batches.getLast().getOperationsList();
   }
 
   @Test

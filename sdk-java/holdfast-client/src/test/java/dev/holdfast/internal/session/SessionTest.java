@@ -120,7 +120,7 @@ class SessionTest {
     env.time.advance(2200 * MS);
     assertTrue(env.server.hasPending(Method.RENEW_SESSION));
     assertEquals(RenewSessionRequest.newBuilder().setSessionId(7).setAcked(1).build(),
-        env.server.requests.get(env.server.requests.size() - 1));
+        env.server.requests.getLast());
   }
 
   @Test

@@ -188,11 +188,11 @@ class TransportTest {
     assertEquals("one", c.getLock("x").name());
     one.close();
     List<Failure> seen = new ArrayList<>();
-    while (seen.isEmpty() || seen.get(seen.size() - 1).networkError()) {
+    while (seen.isEmpty() || seen.getLast().networkError()) {
       seen.add(attempt(c));
     }
     assertTrue(seen.get(0).networkError());
-    assertEquals(Reason.FORKED, seen.get(seen.size() - 1).reason());
+    assertEquals(Reason.FORKED, seen.getLast().reason());
     two.on(Method.GET_LOCK, r -> lock("two", cluster(3, "").toBuilder().setClusterId("d").build()));
     one.restart();
     eventually("first node responds again", () -> c.getLock("x").name().equals("one"));
