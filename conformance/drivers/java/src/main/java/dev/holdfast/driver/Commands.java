@@ -1,18 +1,17 @@
 package dev.holdfast.driver;
 
+import static dev.holdfast.driver.Arguments.lock;
+import static dev.holdfast.driver.Arguments.mode;
+import static dev.holdfast.driver.Arguments.options;
+
 import dev.holdfast.AcquireOptions;
-import dev.holdfast.AuthToken;
 import dev.holdfast.ConvertOptions;
-import dev.holdfast.DeadlockAction;
 import dev.holdfast.Declaration;
 import dev.holdfast.Election;
 import dev.holdfast.Handle;
-import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
-import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
 import dev.holdfast.Lockable;
-import dev.holdfast.Mode;
 import dev.holdfast.Owner;
 import dev.holdfast.Pool;
 import dev.holdfast.RenewOptions;
@@ -25,26 +24,16 @@ import dev.holdfast.driver.gen.Driver;
 import dev.holdfast.driver.gen.Event;
 import dev.holdfast.driver.gen.EventKind;
 import dev.holdfast.driver.gen.Extra;
-import dev.holdfast.driver.gen.Open;
 import dev.holdfast.driver.gen.Proceed;
 import dev.holdfast.driver.gen.Proclaim;
 import dev.holdfast.driver.gen.Release;
 import dev.holdfast.driver.gen.Renew;
 import dev.holdfast.driver.gen.Result;
 import dev.holdfast.driver.gen.Run;
-import dev.holdfast.errors.HoldfastException;
-import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.fence.Access;
 import dev.holdfast.fence.Guard;
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.security.GeneralSecurityException;
 import java.time.Duration;
-import java.time.Instant;
-import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -59,12 +48,9 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 
 /** Executes conformance commands through the blocking API, the future-based API or a lock view. */
 final class Commands {
-  private static final int VIRTUAL_THREADS = 1000;
-
   final Map<String, Opened> clients = new ConcurrentHashMap<>();
   final AtomicInteger unhandled = new AtomicInteger();
   private final Main driver;
@@ -150,7 +136,8 @@ final class Commands {
     Result.Builder done = Result.newBuilder();
     switch (c.getActionCase()) {
       case HELLO -> done.setDriver(hello());
-      case OPEN -> open(c.getOpen());
+      case OPEN -> clients.put(c.getOpen().getClient(), new Opened(Arguments.client(c.getOpen()),
+          c.getOpen().getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
       case CLOSE -> {
         Opened closed = clients.get(c.getClose().getClient());
         close(closed.client, c.getClose());
@@ -187,32 +174,11 @@ final class Commands {
   }
 
   private static Driver hello() {
-    Driver.Builder t = Driver.newBuilder().setSdk("java").setVersion("0.1.0")
+    return Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy", "pool", "group", "under"));
-    if (Runtime.version().feature() >= 21) {
-      t.addFeatures("virtual-threads");
-    }
-    return t.build();
-  }
-
-  private void open(Open o) throws GeneralSecurityException, IOException {
-    Holdfast.Builder b = Holdfast.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
-        .namespace(o.getNamespace());
-    b = o.getMetadata().isEmpty() ? b : b.metadata(o.getMetadata());
-    b = o.hasTtlMs() ? b.ttl(Duration.ofMillis(o.getTtlMs())) : b;
-    b = o.hasCallTimeoutMs() ? b.callTimeout(Duration.ofMillis(o.getCallTimeoutMs())) : b;
-    b = o.hasSafetyMarginMs() ? b.safetyMargin(Duration.ofMillis(o.getSafetyMarginMs())) : b;
-    b = b.trustedHosts(o.getTrustedHostsList().toArray(String[]::new));
-    b = o.hasFollowLeader() ? b.followLeader(o.getFollowLeader()) : b;
-    b = o.getAuthority().isEmpty() ? b : b.trustManagers(Pem.trust(o.getAuthority()));
-    b = o.getIdentity().isEmpty() ? b : b.keyManagers(Pem.keys(o.getIdentity()));
-    b = b.authToken(o.getAuthToken()).tlsFiles(path(o.getCaFile()), path(o.getCertFile()), path(o.getKeyFile()));
-    b = o.getAuthTokenFile().isEmpty() ? b : b.authTokenFile(path(o.getAuthTokenFile()));
-    b = o.getAuthCallbackFile().isEmpty() ? b : b.authTokenProvider(() -> readToken(path(o.getAuthCallbackFile())));
-    clients.put(o.getClient(),
-        new Opened(b.build(), o.getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
+            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy", "pool", "group", "under", "virtual-threads"))
+        .build();
   }
 
   private static void close(HoldfastClient client, Close c) {
@@ -223,18 +189,6 @@ final class Commands {
     } else {
       client.close();
     }
-  }
-
-  private static Path path(String text) {
-    return text.isEmpty() ? null : Path.of(text);
-  }
-
-  private static AuthToken readToken(Path file) throws IOException, InterruptedException {
-    String[] fields = Files.readString(file).split(" ");
-    if (fields[0].equals("hang")) {
-      Thread.sleep(60_000);
-    }
-    return new AuthToken(fields[0], fields[1].equals("0") ? null : Instant.ofEpochMilli(Long.parseLong(fields[1])));
   }
 
   /** Runs an action on a handle and reports the handle's resulting state. */
@@ -250,40 +204,6 @@ final class Commands {
       result = Rows.failure(e);
     }
     return result.setHandle(Rows.handle(held));
-  }
-
-  private static Lockable lock(HoldfastClient c, List<Claim> claims, boolean reentrant) {
-    Lockable[] locks = claims.stream().map(claim -> lock(c, claim, reentrant)).toArray(Lockable[]::new);
-    return locks.length == 1 ? locks[0] : c.lockAll(locks);
-  }
-
-  private static Lockable lock(HoldfastClient c, Claim claim, boolean reentrant) {
-    if (claim.getNumbered()) {
-      return c.numberedSemaphore(claim.getName(), claim.getPermits(), claim.getTake(), claim.getPreferSlotsList());
-    }
-    if (claim.getTake() > 0) {
-      return c.semaphore(claim.getName(), claim.getPermits(), claim.getTake());
-    }
-    HoldfastLock lock = reentrant ? c.reentrantLock(claim.getName()) : c.lock(claim.getName());
-    return claim.getMode().isEmpty() ? lock : lock.mode(mode(claim.getMode()));
-  }
-
-  private static Mode mode(String letters) {
-    return Arrays.stream(Mode.values()).filter(m -> m.letters().equals(letters)).findFirst().orElseThrow();
-  }
-
-  private static AcquireOptions options(Acquire a) {
-    AcquireOptions o = AcquireOptions.defaults();
-    o = a.hasWaitMs() ? o.waitLimit(Duration.ofMillis(a.getWaitMs())) : o;
-    o = a.hasPriority() ? o.priority(a.getPriority()) : o;
-    o = a.hasLeaseMs() ? o.lease(Duration.ofMillis(a.getLeaseMs())) : o;
-    o = a.hasMaxHoldMs() ? o.maxHold(Duration.ofMillis(a.getMaxHoldMs())) : o;
-    o = a.hasMinHoldMs() ? o.minHold(Duration.ofMillis(a.getMinHoldMs())) : o;
-    o = a.getNotifyContention() ? o.notifyContention(true) : o;
-    o = a.hasLockDelayMs() ? o.lockDelay(Duration.ofMillis(a.getLockDelayMs())) : o;
-    o = a.getReleaseOwner() ? o.onDeadlock(DeadlockAction.RELEASE_OWNER) : o;
-    o = a.getBackground() ? o.transferable() : o;
-    return a.getMetadata().isEmpty() ? o : o.metadata(a.getMetadata());
   }
 
   /** Adds the parent and the owner. Futures belong to no thread, so their line is an explicit owner. */
@@ -542,14 +462,15 @@ final class Commands {
   private void extra(Result.Builder done, Extra x) throws Exception {
     switch (x.getName()) {
       case "unhandled" -> done.addRows(Rows.row("count", unhandled));
-      case "virtual-threads" -> done.addRows(Rows.row("done", virtualThreads(clients.get(x.getClient()).client)));
+      case "virtual-threads" ->
+          done.addRows(Rows.row("done", Extras.virtualThreads(clients.get(x.getClient()).client)));
       case "abandon" -> {
         boolean acquired = clients.get(x.getClient()).client.lock("abandoned").acquire().isHeld();
         System.gc();
         done.addRows(Rows.row("acquired", acquired));
       }
-      case "withdraw" -> done.addRows(Rows.row("campaign", withdraw(clients.get(x.getClient()).client)));
-      case "lazy" -> done.addRows(Rows.row("refused", refusesLazyResult(clients.get(x.getClient()).client)));
+      case "withdraw" -> done.addRows(Rows.row("campaign", Extras.withdraw(clients.get(x.getClient()).client)));
+      case "lazy" -> done.addRows(Rows.row("refused", Extras.refusesLazyResult(clients.get(x.getClient()).client)));
       case "lock-unlock-other" -> {
         String thrown = CompletableFuture.runAsync(handles.get(x.getHandle()).view::unlock).handle((v, e) ->
             e == null ? "none" : (e.getCause() == null ? e : e.getCause()).getClass().getSimpleName()).get();
@@ -557,45 +478,5 @@ final class Commands {
       }
       default -> throw new Rows.CommandException("UNSUPPORTED");
     }
-  }
-
-  private static String withdraw(HoldfastClient c) {
-    Election election = c.election("scheduler");
-    CompletableFuture.delayedExecutor(1, TimeUnit.SECONDS).execute(election::resign);
-    try {
-      election.campaign("withdrawn");
-      return "none";
-    } catch (HoldfastException e) {
-      return e.reason().name();
-    }
-  }
-
-  private static boolean refusesLazyResult(HoldfastClient c) throws Exception {
-    try {
-      c.run(() -> Stream.of(c.lock("lazy").acquire()).map(Handle::token));
-      return false;
-    } catch (InvalidArgumentException e) {
-      return true;
-    }
-  }
-
-  private static int virtualThreads(HoldfastClient c) throws Exception {
-    AtomicInteger done = new AtomicInteger();
-    var start = Thread.class.getMethod("startVirtualThread", Runnable.class);
-    List<Thread> threads = new ArrayList<>();
-    for (int i = 0; i < VIRTUAL_THREADS; i++) {
-      String name = "virtual/" + i % 10;
-      Runnable task = () -> {
-        try (Handle h = c.lock(name).acquire()) {
-          h.check();
-          done.incrementAndGet();
-        }
-      };
-      threads.add((Thread) start.invoke(null, task));
-    }
-    for (Thread t : threads) {
-      t.join();
-    }
-    return done.get();
   }
 }

@@ -65,23 +65,21 @@ final class Rows {
       e = e.getCause();
     }
     Failure.Builder f = Failure.newBuilder().setUnavailable(e instanceof UnavailableException);
-    String reason = e.getClass().getName();
-    if (e instanceof HoldfastException known) {
-      reason = known.reason().name();
-      f.setField(known.field()).setLimit(known.limit()).setPosition(known.position())
-          .setRetryAfterMs((int) known.retryAfter().toMillis());
-      known.blockers().forEach(b -> f.addBlockers(row("kind", b.kind().name().toLowerCase(Locale.ROOT), "name",
-          b.name(), "mode", b.mode().letters(), "session", b.sessionId(), "grant", b.grantId())));
-      known.cycle().forEach(s -> f.addCycle(row("session", s.sessionId(), "name", s.claim().name(), "mode",
-          s.claim().mode().letters())));
-    } else if (e instanceof CommandException) {
-      reason = e.getMessage();
-    } else if (e instanceof StaleTokenException) {
-      reason = "STALE";
-    } else if (e instanceof CancellationException || e instanceof TimeoutException
-        || e instanceof InterruptedException) {
-      reason = "CANCELLED";
-    }
+    String reason = switch (e) {
+      case HoldfastException known -> {
+        f.setField(known.field()).setLimit(known.limit()).setPosition(known.position())
+            .setRetryAfterMs((int) known.retryAfter().toMillis());
+        known.blockers().forEach(b -> f.addBlockers(row("kind", b.kind().name().toLowerCase(Locale.ROOT), "name",
+            b.name(), "mode", b.mode().letters(), "session", b.sessionId(), "grant", b.grantId())));
+        known.cycle().forEach(s -> f.addCycle(row("session", s.sessionId(), "name", s.claim().name(), "mode",
+            s.claim().mode().letters())));
+        yield known.reason().name();
+      }
+      case CommandException _ -> e.getMessage();
+      case StaleTokenException _ -> "STALE";
+      case CancellationException _, TimeoutException _, InterruptedException _ -> "CANCELLED";
+      default -> e.getClass().getName();
+    };
     if (e instanceof LostException lost) {
       f.setLost(lost.lostReason().toString());
     }
