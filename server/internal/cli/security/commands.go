@@ -1,4 +1,4 @@
-// Package security implements the commands auth, policy, role, quota, cert, audit and encryption.
+// Package security implements the commands auth, policy, role, quota, resize, cert, audit and encryption.
 package security
 
 import (
@@ -14,6 +14,7 @@ func Commands(env *cmdutil.Env) []*cobra.Command {
 		newPolicyCommand(env),
 		newRoleCommand(env),
 		newQuotaCommand(env),
+		newResizeCommand(env),
 		newCertCommand(env),
 		newAuditCommand(env),
 		newEncryptionCommand(env),
