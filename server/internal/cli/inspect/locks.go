@@ -155,6 +155,11 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 		t := output.NewTable(w, "HELD BY", "MODE", "GRANT", "TOKEN", "DEPTH", "AGE", "EXPIRES IN", "PARENTS", "METADATA")
 		for _, h := range l.GetHolders() {
 			mode := formatAmountOn(l, h.GetMode(), h.GetGrant().GetClaims())
+			for _, c := range h.GetGrant().GetClaims() {
+				if c.GetName() == l.GetName() {
+					mode += formatSlots(c.GetSlots())
+				}
+			}
 			if h.GetImplied() {
 				mode += " (implied)"
 			}
@@ -186,7 +191,8 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 		if g.GetMinHold() {
 			kind, ended = "minimum hold", "ended"
 		}
-		fmt.Fprintf(w, "\n%s (%s): %s remaining after grant %d %s\n", kind, output.Amount(g), output.Duration(g.GetExpiresIn()), g.GetGrantId(), ended)
+		fmt.Fprintf(w, "\n%s (%s): %s remaining after grant %d %s\n", kind, output.Amount(g)+formatSlots(g.GetSlots()),
+			output.Duration(g.GetExpiresIn()), g.GetGrantId(), ended)
 	}
 	return nil
 }
@@ -231,6 +237,18 @@ func formatAmountOn(l *holdfastv1.Lock, mode holdfastv1.Mode, claims []*holdfast
 		}
 	}
 	return output.ModeName(mode)
+}
+
+// formatSlots returns a suffix for a number of permits, such as ": slots 0,3", or "" if they are not numbered.
+func formatSlots(slots []uint32) string {
+	switch len(slots) {
+	case 0:
+		return ""
+	case 1:
+		return ": slot " + output.Slots(slots)
+	default:
+		return ": slots " + output.Slots(slots)
+	}
 }
 
 // formatPermits returns the usage of a semaphore, such as "2/5 permits", or "" for another lock.

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
@@ -39,7 +38,7 @@ type acquireFlags struct {
 	priority  int32
 	metadata  string
 	noReentry bool
-	parents   []holdfast.GrantRef // read from HOLDFAST_PARENTS
+	parents   lineage
 
 	declare          []string
 	declaration      *holdfastv1.Declaration    // from declare or HOLDFAST_DECLARATION
@@ -67,8 +66,16 @@ func (f *acquireFlags) register(env *cmdutil.Env, cmd *cobra.Command, waitUsage 
 	cmd.MarkFlagsMutuallyExclusive("shared", "mode")
 	f.registerPermits(cmd)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		return cmp.Or(f.checkPermits(cmd), f.readParents(), f.readDeclaration(cmp.Or(env.Namespace, "default")))
+		return cmp.Or(f.checkPermits(cmd), f.readParents(env), f.readDeclaration(cmp.Or(env.Namespace, "default")))
 	}
+}
+
+// readParents sets f.parents from the environment, unless --no-reentry was given.
+func (f *acquireFlags) readParents(env *cmdutil.Env) error {
+	if f.parents = newLineage(env); f.noReentry {
+		return nil
+	}
+	return f.parents.inherit()
 }
 
 func (f *acquireFlags) parsedMode() (holdfastv1.Mode, error) {
@@ -98,7 +105,8 @@ Prints the grant reference, which 'release' and 'renew' take as their argument, 
 the fencing token. Exits with 75 if another client still has the lock after --wait,
 and with 69 if a freeze, a move or a recovery keeps it from being granted.
 
-To run a command under a lock that is renewed automatically, use 'holdfast lock'.`,
+To run a command under a lock that is renewed automatically, use 'holdfast lock'.
+'holdfast lock --under GRANT' does so with the grant that this command prints.`,
 		Example: `  holdfast acquire orders/42                       # try once
   holdfast acquire orders/42 --wait 5s --ttl 1m
   holdfast acquire orders/42 stock/7 --wait 5s     # both or neither
@@ -106,13 +114,17 @@ To run a command under a lock that is renewed automatically, use 'holdfast lock'
 		Args: cobra.MinimumNArgs(1),
 		RunE: cmdutil.Interruptible(func(ctx context.Context, cmd *cobra.Command, names []string) error {
 			mode, err := f.parsedMode()
-			if err != nil {
+			if err := cmp.Or(err, f.checkNames(names)); err != nil {
 				return err
 			}
 			if !cmd.Flags().Changed("metadata") {
 				f.metadata = cmdutil.ProcessMetadata("acquire")
 			}
-			return runAcquire(ctx, env, names, f.request(env, names, mode))
+			for deadline := time.Now().Add(f.wait); ; f.wait = max(time.Until(deadline), 0) {
+				if err := runAcquire(ctx, env, names, f.request(env, names, mode)); !f.parents.excuse(ctx, env, err) {
+					return err
+				}
+			}
 		}),
 	}
 	f.register(env, cmd, "maximum time to wait for the lock, up to 24h (default: try once)")
@@ -125,11 +137,13 @@ func (f *acquireFlags) request(env *cmdutil.Env, names []string, mode holdfastv1
 		Lease: cmdutil.OptionalDuration(f.lease), MaxHold: cmdutil.OptionalDuration(f.maxHold), MinHold: cmdutil.OptionalDuration(f.minHold),
 		LockDelay: cmdutil.OptionalDuration(f.lockDelay), Metadata: f.metadata, Namespace: env.Namespace, Declaration: f.declaration,
 	}
-	for _, p := range f.parents {
+	for _, p := range f.parents.entered {
 		request.Parents = append(request.Parents, &holdfastv1.GrantRef{GrantId: p.GrantID, SessionId: p.SessionID})
 	}
 	for _, name := range names {
-		request.Claims = append(request.Claims, &holdfastv1.Claim{Name: name, Mode: mode, Permits: uint32(f.permits), Take: uint32(f.take)})
+		request.Claims = append(request.Claims, &holdfastv1.Claim{
+			Name: name, Mode: mode, Permits: uint32(f.permits), Take: uint32(f.take), Numbered: f.numbered,
+		})
 	}
 	return request
 }
@@ -161,8 +175,14 @@ func runAcquire(ctx context.Context, env *cmdutil.Env, names []string, request *
 		_, err = fmt.Fprintf(env.Stdout, "%s,\"ref\":%q}\n", object[:len(object)-1], ref) // append "ref" to the object
 		return err
 	}
-	fmt.Fprintf(env.Stdout, "granted %s grant=%s token=%d expires_in=%s\n",
+	fmt.Fprintf(env.Stdout, "granted %s grant=%s token=%d expires_in=%s",
 		output.ClaimsShort(g.GetClaims()), ref, g.GetToken(), output.Duration(g.GetExpiresIn()))
+	for _, c := range g.GetClaims() {
+		if len(c.GetSlots()) > 0 {
+			fmt.Fprint(env.Stdout, " slot=", output.Slots(c.GetSlots()))
+		}
+	}
+	fmt.Fprintln(env.Stdout)
 	return nil
 }
 

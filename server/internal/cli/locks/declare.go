@@ -37,7 +37,7 @@ func (f *acquireFlags) inheritDeclarations(namespace string) error {
 // not nest within a namespace.
 func (f *acquireFlags) readDeclaration(namespace string) error {
 	if err := f.inheritDeclarations(namespace); err != nil {
-		return exit.Usagef("'holdfast lock' sets this variable for its command; unset it or pass --no-reentry", "%s: %v", declarationEnv, err)
+		return exit.Usagef(inheritedVariableHint, "%s: %v", declarationEnv, err)
 	}
 	if f.declaration != nil || len(f.declare) == 0 {
 		return nil

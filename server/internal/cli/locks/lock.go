@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,22 +23,28 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/supervise"
 )
 
-// lockHandle is the subset of *holdfast.Handle that `lock` uses. Tests substitute a fake.
+// lockHandle is the subset of *holdfast.Handle that the watchdog uses.
 type lockHandle interface {
-	Token() int64
 	Lost() <-chan struct{}
 	ReleaseRequested() <-chan struct{}
 	ReleaseRequest() (holdfast.ReleaseRequest, bool)
 	Remaining() time.Duration
 	LostReason() holdfast.LostReason
 	Err() error
-	Renew(context.Context, ...holdfast.RenewOption) error
-	Release(context.Context) error
+}
+
+// commandGrant is the grant under which a command runs: a *holdfast.Handle or a *holdfast.BorrowedGrant.
+type commandGrant interface {
+	Check() error
+	Ref() holdfast.GrantRef
+	Token() int64
+	Slots() []int
 }
 
 // lockFlags are the flags of `lock`.
 type lockFlags struct {
 	acquireFlags
+	under     string
 	killAfter time.Duration
 	workers   workerPolicy
 
@@ -47,7 +54,7 @@ type lockFlags struct {
 func newLockCommand(env *cmdutil.Env) *cobra.Command {
 	f := &lockFlags{acquireFlags: acquireFlags{ttl: 30 * time.Second, wait: waitForever}, workers: workersWait}
 	cmd := &cobra.Command{
-		Use:   "lock NAME... [flags] -- COMMAND [ARGS...]",
+		Use:   "lock (NAME... | --under GRANT) [flags] -- COMMAND [ARGS...]",
 		Short: "Run a command under a lock",
 		Long: `Wait for a lock, run a command while renewing it, and release it when the command
 and every process it started (its workers) have exited. Exits with the command's
@@ -72,18 +79,39 @@ With --release-signal, TERM waits for at least half of the time, unless KILL is 
 
 A 'holdfast lock' or 'holdfast acquire' inside the command does not wait for this
 lock, which it finds in HOLDFAST_PARENTS. Parallel nested commands exclude each other.
-Permits are the exception: a nested command takes its own.
+Permits are the exception: a nested command takes its own. If an enclosing lock has
+been lost, the nested command exits with 76.
+
+With --numbered, HOLDFAST_SLOT has the slot, or several separated by commas. With
+--item, it has the index of the item in HOLDFAST_ITEM. All users of a pool must list
+the same items in the same order.
+
+With --under, the command runs under a grant from 'holdfast acquire', which is renewed
+meanwhile and not released. If that grant has ended, or ends before the command does,
+the exit code is 76. A revocation or release is noticed within 10s.
 
 Workers that leave the process group (setsid, daemons) are tracked on Linux only.`,
 		Example: `  holdfast lock nightly-report -- ./report.sh
   holdfast lock db/migrate --wait 0 -- ./migrate         # try once, 75 if held
   holdfast lock cron/mail --wait 0 --min-hold 5m -- ./mail   # once, on one of many hosts
   holdfast lock encoders --permits 3 -- ./encode         # at most three at a time
+  holdfast lock phones --item pixel --item iphone -- sh -c './test "$HOLDFAST_ITEM"'
+  holdfast lock --under "$grant" -- ./migrate            # one step of a pipeline
   holdfast lock accounts/1 accounts/2 -- ./transfer      # both or neither
   holdfast lock cache --shared -- ./read-cache
   holdfast lock orders/42 --wait 10s --ttl 10s -- sh -c 'curl -H "token: $HOLDFAST_TOKEN" ...'`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.killAfter < 0 {
+				return exit.Usagef("use 0 to kill immediately", "--kill-after must not be negative")
+			}
+			if cmd.Flags().Changed("under") {
+				ref, err := parseUnder(cmd, args, f.under)
+				if err != nil {
+					return err
+				}
+				return supervised(func(s *supervise.Supervisor) error { return runUnder(cmd.Context(), env, s, ref, args, f) })
+			}
 			dash := cmd.ArgsLenAtDash()
 			if dash < 1 || dash == len(args) {
 				return exit.Usagef("holdfast lock NAME -- COMMAND ARGS", "expected one or more lock names, followed by -- and a command")
@@ -91,14 +119,18 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
 			if cmd.Flags().Changed("wait") && f.wait < 0 {
 				return exit.Usagef("omit --wait to wait indefinitely", "--wait must not be negative")
 			}
-			if f.killAfter < 0 {
-				return exit.Usagef("use 0 to kill immediately", "--kill-after must not be negative")
+			if err := f.checkNames(args[:dash]); err != nil {
+				return err
 			}
-			return runLock(cmd.Context(), env, args[:dash], args[dash:], f)
+			return supervised(func(s *supervise.Supervisor) error {
+				return runLocked(cmd.Context(), env, s, args[:dash], args[dash:], f)
+			})
 		},
 	}
 	f.register(env, cmd, "maximum time to wait for the lock; 0 tries once (default: wait indefinitely)")
 	cmd.Flags().Lookup("wait").DefValue = "0s" // hide the sentinel default from the help
+	f.registerItems(cmd)
+	cmd.Flags().StringVar(&f.under, "under", "", "run under this `grant`, which another process acquired, instead of acquiring a lock")
 	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second,
 		"time between TERM and KILL (if the lock is lost, at most a third of the TTL or lease)")
 	cmd.Flags().Var(&f.releaseSignal, "release-signal", "signal for the command when a release is requested, such as TERM (default: none)")
@@ -111,9 +143,9 @@ Workers that leave the process group (setsid, daemons) are tracked on Linux only
 // waitForever is the value of --wait that disables the wait limit.
 const waitForever = time.Duration(-1)
 
-// runLock runs in two processes: the wrapper that the user started, and the supervisor that the
-// wrapper spawns.
-func runLock(ctx context.Context, env *cmdutil.Env, names, command []string, f *lockFlags) error {
+// supervised runs in two processes: the wrapper that the user started, and the supervisor that the
+// wrapper spawns. Only the supervisor calls run.
+func supervised(run func(*supervise.Supervisor) error) error {
 	if !supervise.IsSupervisor() {
 		code, err := supervise.Wrap()
 		if err != nil {
@@ -125,7 +157,7 @@ func runLock(ctx context.Context, env *cmdutil.Env, names, command []string, f *
 	if err != nil {
 		return err
 	}
-	err = runLocked(ctx, env, s, names, command, f)
+	err = run(s)
 	s.Done()
 	return err
 }
@@ -174,12 +206,14 @@ func runLocked(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, n
 	return exit.With(code)
 }
 
-func startCommand(s *supervise.Supervisor, h *holdfast.Handle, name string, command []string, f *lockFlags) (*supervise.Tree, error) {
+func startCommand(s *supervise.Supervisor, h commandGrant, name string, command []string, f *lockFlags) (*supervise.Tree, error) {
 	if err := h.Check(); err != nil { // this process may have been frozen since the grant
 		return nil, exit.Errorf(exit.Lost, "the command was not started; try again", "%v", err)
 	}
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME="+name, f.parentsVariable(h), f.declarationVariable())
+	cmd.Env = slices.Concat(os.Environ(),
+		[]string{fmt.Sprintf("HOLDFAST_TOKEN=%d", h.Token()), "HOLDFAST_NAME=" + name, f.declarationVariable()},
+		f.parents.variables(h.Ref(), f.workers == workersLeave && f.under == ""), f.slotVariables(h.Slots()))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	tree, err := s.Start(cmd)
 	if err != nil {
@@ -203,13 +237,14 @@ func waitForLock(ctx context.Context, env *cmdutil.Env, client *holdfast.Client,
 	var noticeOnce sync.Once
 	for {
 		h, err := waitUntilSignal(ctx, env, client, names, &f, signals, &noticeOnce)
-		if !errors.Is(err, errSuspended) {
-			return h, err
-		}
-		for sig := <-signals; sig != syscall.SIGCONT; sig = <-signals {
-			if err := exitOnSignal(sig); err != nil {
-				return nil, err
+		if errors.Is(err, errSuspended) {
+			for sig := <-signals; sig != syscall.SIGCONT; sig = <-signals {
+				if err := exitOnSignal(sig); err != nil {
+					return nil, err
+				}
 			}
+		} else if !f.parents.excuse(ctx, env, err) {
+			return h, err
 		}
 		if f.wait > 0 {
 			f.wait = max(time.Until(deadline), 0)
@@ -294,7 +329,7 @@ func printWaitNotice(ctx context.Context, env *cmdutil.Env, names []string) {
 
 // renewLease renews the lock's lease until ctx is done. It ignores errors, because the watchdog
 // acts when the remaining time runs low.
-func renewLease(ctx context.Context, h lockHandle, lease time.Duration) {
+func renewLease(ctx context.Context, h *holdfast.Handle, lease time.Duration) {
 	ticker := time.NewTicker(lease / 3)
 	defer ticker.Stop()
 	for {
@@ -321,7 +356,7 @@ func startError(name string, err error) error {
 }
 
 // releaseLock releases the lock. A failure is only a warning and does not change the exit code.
-func releaseLock(env *cmdutil.Env, h lockHandle, name string) {
+func releaseLock(env *cmdutil.Env, h *holdfast.Handle, name string) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := h.Release(ctx); err != nil {

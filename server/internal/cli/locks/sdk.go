@@ -41,9 +41,12 @@ func (f *acquireFlags) sdkLock(client *holdfast.Client, names []string) (holdfas
 	mode, err := f.sdkMode()
 	var locks []holdfast.Lockable
 	for _, name := range names {
-		if f.take > 0 {
+		switch {
+		case f.numbered:
+			locks = append(locks, client.Semaphore(name, f.permits).Take(f.take).Numbered())
+		case f.take > 0:
 			locks = append(locks, client.Semaphore(name, f.permits).Take(f.take))
-		} else {
+		default:
 			locks = append(locks, client.Lock(name).Mode(mode))
 		}
 	}
@@ -60,7 +63,7 @@ func (f *acquireFlags) sdkMode() (holdfast.Mode, error) {
 
 func (f *acquireFlags) sdkOptions() []holdfast.AcquireOption {
 	opts := []holdfast.AcquireOption{holdfast.WithPriority(int(f.priority)),
-		holdfast.WithMetadata(f.metadata), holdfast.WithParentGrants(f.parents...)}
+		holdfast.WithMetadata(f.metadata), holdfast.WithParentGrants(f.parents.entered...)}
 	if f.wait >= 0 {
 		opts = append(opts, holdfast.WithWaitLimit(f.wait))
 	}

@@ -2,7 +2,6 @@ package locks
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"os"
@@ -37,10 +36,7 @@ func newFakeLock(remaining time.Duration) *fakeLock {
 	return &fakeLock{expiry: time.Now().Add(remaining), lost: make(chan struct{})}
 }
 
-func (l *fakeLock) Token() int64                                         { return 17 }
-func (l *fakeLock) Lost() <-chan struct{}                                { return l.lost }
-func (l *fakeLock) Renew(context.Context, ...holdfast.RenewOption) error { return nil }
-func (l *fakeLock) Release(context.Context) error                        { return nil }
+func (l *fakeLock) Lost() <-chan struct{} { return l.lost }
 
 func (l *fakeLock) ReleaseRequested() <-chan struct{}                    { return nil }
 func (l *fakeLock) ReleaseRequest() (r holdfast.ReleaseRequest, ok bool) { return r, false }

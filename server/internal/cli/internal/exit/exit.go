@@ -42,7 +42,8 @@ const CodesHelp = `holdfast uses the following exit codes:
      69  no endpoint is reachable, the cluster is unavailable, or a freeze, a move
          or a recovery keeps the lock from being granted
      75  lock not acquired, because another client has it
-     76  lock lost while the command was running ('lock' only)
+     76  lock lost while the command was running, or an enclosing lock or the grant
+         of --under has ended
      77  missing or invalid credentials, or permission denied
     126  command cannot be executed ('lock' only)
     127  command not found ('lock' only)
@@ -140,6 +141,8 @@ func fromErrorDetail(detail *holdfastv1.Error) *Error {
 	case holdfastv1.ErrorReason_ERROR_REASON_PERMISSION_DENIED,
 		holdfastv1.ErrorReason_ERROR_REASON_UNAUTHENTICATED:
 		e.Code = Denied
+	case holdfastv1.ErrorReason_ERROR_REASON_PARENT_LOST:
+		e.Code = Lost
 	default: // keep Failed
 	}
 	return e

@@ -36,6 +36,8 @@ func FromSDK(err error) *Error {
 		if len(e.Blockers) > 0 && e.Blockers[0].Name != redact.Name {
 			exitErr.BlockedOn = e.Blockers[0].Name
 		}
+	case errors.Is(err, holdfast.ErrParentLost):
+		exitErr.Code = Lost
 	case errors.Is(err, holdfast.ErrSuspended):
 		exitErr.Code, exitErr.Hint = Unavailable, SuspendedHint(e.RetryAfter)
 	case errors.Is(err, holdfast.ErrInvalidName), errors.Is(err, holdfast.ErrInvalidMode),

@@ -158,6 +158,15 @@ func Amount(c ClaimAmount) string {
 	return Pluralize(int(c.GetTake()), "permit")
 }
 
+// Slots formats the slots of numbered permits as "0,3".
+func Slots[N int | uint32](slots []N) string {
+	items := make([]string, len(slots))
+	for i, slot := range slots {
+		items[i] = fmt.Sprint(slot)
+	}
+	return strings.Join(items, ",")
+}
+
 // Revocation returns ", revoked in 5s" if the grant's release request has a deadline.
 func Revocation(g *holdfastv1.Grant, now *holdfastv1.Stamp) string {
 	deadline := g.GetReleaseRequested().GetDeadlineMs()
