@@ -1,4 +1,4 @@
-// Package inspect implements the read-only commands that show locks, waits, sessions, events, history
+// Package inspect implements the read-only commands that show locks, groups, waits, sessions, events, history
 // and statistics.
 package inspect
 
@@ -13,6 +13,7 @@ func Commands(env *cmdutil.Env) []*cobra.Command {
 	return []*cobra.Command{
 		newListCommand(env),
 		newGetCommand(env),
+		newGroupCommand(env),
 		newWaitsCommand(env),
 		newExplainCommand(env),
 		newWatchCommand(env),
