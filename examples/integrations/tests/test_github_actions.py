@@ -1,4 +1,4 @@
-"""Runs the step of the example workflow against a secured cluster, and cancels it as a runner does."""
+"""Runs the steps of the example workflows against a secured cluster, and cancels them as a runner does."""
 
 import os
 import re
@@ -14,7 +14,10 @@ import yaml
 from conftest import BINARY, EXAMPLES, TIMEOUT, Process, eventually, node
 from holdfast import Client, TLSFiles
 
-STEP = yaml.safe_load((EXAMPLES / "github-actions/deploy.yml").read_text())["jobs"]["deploy"]["steps"][-1]
+STEP = yaml.safe_load((EXAMPLES / "github-actions/deploy.yml").read_text())["jobs"]["deploy"][
+    "steps"
+][-1]
+PIPELINE = yaml.safe_load((EXAMPLES / "github-actions/pipeline.yml").read_text())["jobs"]["deploy"]
 LOCK = "deploy/prod"
 
 # Reports the signals that it gets, and exits with the status that it reads.
@@ -41,7 +44,9 @@ def url(directory):
 
 @pytest.fixture(scope="module")
 def client(url, directory):
-    with Client(url, tls=TLSFiles(directory / "ca.pem"), auth_token_file=directory / "admin.token") as c:
+    with Client(
+        url, tls=TLSFiles(directory / "ca.pem"), auth_token_file=directory / "admin.token"
+    ) as c:
         yield c
 
 
@@ -62,6 +67,17 @@ def settings(url, directory):
     }
 
 
+def runner_env(repository: str, env: dict[str, str], context: dict[str, str]) -> dict[str, str]:
+    """Expand the expressions in a step's variables, and add those of the runner."""
+    return {
+        **{k: re.sub(r"\$\{\{ (\S+) }}", lambda m: context[m[1]], v) for k, v in env.items()},
+        "GITHUB_SERVER_URL": "https://example.org",
+        "GITHUB_REPOSITORY": repository,
+        "GITHUB_RUN_ID": "7",
+        "PATH": f"{Path(BINARY).parent}:{os.environ['PATH']}",
+    }
+
+
 @pytest.fixture
 def start_job(settings, tmp_path, client):
     def start(repository, script=STEP["run"]):
@@ -70,10 +86,7 @@ def start_job(settings, tmp_path, client):
         (workspace / "step.sh").write_text(script)
         (workspace / "deploy.sh").write_text(DEPLOY)
         (workspace / "deploy.sh").chmod(0o755)
-        context = {**settings, "runner.temp": str(workspace)}
-        env = {k: re.sub(r"\$\{\{ (\S+) }}", lambda m: context[m[1]], v) for k, v in STEP["env"].items()}
-        env.update(GITHUB_SERVER_URL="https://example.org", GITHUB_REPOSITORY=repository, GITHUB_RUN_ID="7")
-        env.update(PATH=f"{Path(BINARY).parent}:{os.environ['PATH']}")
+        env = runner_env(repository, STEP["env"], {**settings, "runner.temp": str(workspace)})
         return jobs.enter_context(Process("bash", "-e", "step.sh", env=env, cwd=workspace))
 
     # In a background job of a shell, SIGINT is ignored, and the step would inherit that.
@@ -165,3 +178,69 @@ def test_script_that_ignores_cancellation_is_dead_before_next_job(start_job, cli
     deploying(second)
     with suppress(psutil.NoSuchProcess):
         assert script.status() == psutil.STATUS_ZOMBIE
+
+
+class Pipeline:
+    """A run of the workflow with several steps, each of which is a new process."""
+
+    def __init__(self, workspace: Path, settings: dict[str, str]) -> None:
+        self.workspace, self.settings = workspace, settings
+        workspace.mkdir()
+        for name in ("migrate", "deploy"):
+            script = workspace / f"{name}.sh"
+            script.write_text(f'#!/bin/sh\necho "{name} $HOLDFAST_TOKEN"\n')
+            script.chmod(0o755)
+        (workspace / "env").touch()
+
+    def run(self, name: str, ttl: str = "5m") -> subprocess.CompletedProcess[str]:
+        step = next(step for step in PIPELINE["steps"] if step.get("name") == name)
+        env = {
+            **os.environ,
+            **runner_env(
+                self.workspace.name, {**PIPELINE["env"], **step.get("env", {})}, self.settings
+            ),
+            **dict(
+                line.split("=", 1) for line in (self.workspace / "env").read_text().splitlines()
+            ),
+            "RUNNER_TEMP": str(self.workspace),
+            "GITHUB_ENV": str(self.workspace / "env"),
+        }
+        command = ["bash", "-ec", step["run"].replace("--ttl 5m", f"--ttl {ttl}")]
+        return subprocess.run(
+            command, env=env, cwd=self.workspace, stdout=subprocess.PIPE, text=True, timeout=TIMEOUT
+        )
+
+    def output(self, *names: str) -> list[str]:
+        """Run steps that must succeed, and return their lines."""
+        lines = []
+        for name in names:
+            result = self.run(name)
+            result.check_returncode()
+            lines += result.stdout.splitlines()
+        return lines
+
+
+def test_pipeline_holds_one_grant_across_steps(
+    settings: dict[str, str], tmp_path: Path, client: Client
+) -> None:
+    run = Pipeline(tmp_path / "shop", settings)
+    run.output("Trust the cluster", "Lock")
+    token = client.get_lock(LOCK).holders[0].grant.token
+    assert run.output("Migrate", "Deploy") == [f"migrate {token}", f"deploy {token}"]
+    assert holders(client) == [run_url("shop")]
+    run.output("Unlock")
+    assert holders(client) == []
+
+
+def test_pipeline_stops_once_its_lock_has_expired(
+    settings: dict[str, str], tmp_path: Path, client: Client
+) -> None:
+    first, second = Pipeline(tmp_path / "shop", settings), Pipeline(tmp_path / "billing", settings)
+    first.output("Trust the cluster")
+    first.run("Lock", ttl="1s").check_returncode()
+    second.output("Trust the cluster", "Lock", "Migrate")
+    late = first.run("Migrate")
+    assert (late.returncode, late.stdout) == (76, "")
+    first.run("Unlock")
+    assert holders(client) == [run_url("billing")]
+    second.output("Deploy", "Unlock")
