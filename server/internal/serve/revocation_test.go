@@ -1,15 +1,21 @@
 package serve
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -148,6 +154,44 @@ func TestRemovalKeepsSharedCertificate(t *testing.T) {
 	nodes[2].Dir = t.TempDir()
 	launch(nodes[2])
 	waitForCluster(t, nodes...)
+}
+
+// slowJoiner is the peer service of a node that runs a function before it describes itself.
+type slowJoiner struct {
+	peerv1connect.UnimplementedPeerServiceHandler
+	before func()
+}
+
+func (j slowJoiner) Describe(context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
+	j.before()
+	return &peerv1.DescribeResponse{NodeId: "other-1", SemanticsVersionMax: math.MaxUint32}, nil
+}
+
+// HF-13.9: the revocation takes effect after the leader has connected to the joining node.
+func TestNodeRevokedWhileJoiningIsRefused(t *testing.T) {
+	t.Parallel()
+	nodes := launchWithCertificates(t, "a", "b", "c")
+	transferTo(t, nodes, nodes[0])
+	leader := nodes[0].server.Load()
+	joiner := portWithCertificateOf(t, nodes[2], leader.port.ClusterID())
+	nodes[2].kill()
+	removed := make(chan error, 1)
+	_, handler := peerv1connect.NewPeerServiceHandler(slowJoiner{before: sync.OnceFunc(func() {
+		removed <- leader.members.Remove(t.Context(), "n3")
+	})})
+	server := &http.Server{Handler: handler, Protocols: new(http.Protocols)}
+	server.Protocols.SetUnencryptedHTTP2(true)
+	go func() { _ = server.Serve(joiner.HTTP()) }()
+	defer server.Close()
+
+	err := leader.members.Add(t.Context(), "other-1", joiner.Addr())
+	waitFor(t, "the removal has ended", func() bool { return len(removed) > 0 })
+	if err := <-removed; err != nil {
+		t.Fatal(err)
+	}
+	if err == nil || leader.members.Has("other-1") {
+		t.Errorf("a node with a revoked certificate was added: %v", err)
+	}
 }
 
 // HF-13.9: a node that was down during the readmission follows the readmitted node.

@@ -95,6 +95,19 @@ func (m *Manager) surveyKeys(ctx context.Context) map[string]certstore.Key {
 	return seen
 }
 
+// checkKey fails if the committed list revokes the key of a node, which would become a voter that nobody accepts. An
+// earlier connection proves nothing: it may precede the revocation, or its adoption by a new leader.
+func (m *Manager) checkKey(ctx context.Context, nodeID, peerAddr string) error {
+	if m.config.Keys == nil {
+		return nil
+	}
+	_, _ = m.adoptKeys() // enforceKeys reports the error
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err := m.port.KeyOf(ctx, nodeID, peerAddr)
+	return err
+}
+
 // adoptKeys enforces the list in the lock table, and returns the revision at which it was read.
 func (m *Manager) adoptKeys() (revision uint64, err error) {
 	var record []byte

@@ -39,6 +39,9 @@ func (m *Manager) assignAddress(ctx context.Context, nodeID, peerAddr string, ap
 			return invalidFieldError("node_id",
 				fmt.Sprintf("%s supports semantics version %d, but the cluster uses %d", nodeID, supported, active), "upgrade the node")
 		}
+		if err := m.checkKey(ctx, nodeID, peerAddr); err != nil {
+			return invalidFieldError("peer_address", fmt.Sprintf("leader cannot accept %s at %s: %v", nodeID, peerAddr, err), "check its certificate")
+		}
 		if err := m.vacateAddress(ctx, nodeID, peerAddr); err != nil {
 			return err
 		}
