@@ -68,6 +68,8 @@ lint: ## Run all linters, and check documents, generated files and API compatibi
 
 E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e \
              integrations-python integrations-postgres integrations-schedulers adapters-test install-e2e earlier-drivers
+# Otherwise make would start the longest steps last, because they wait for these builds.
+$(E2E_STEPS:%=step-%): | build chaos-build earlier-build
 
 .PHONY: e2e
 e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.

@@ -89,6 +89,12 @@ CONCURRENT_PACKAGES := ./sdk-go/... $(addprefix ./server/internal/,serve redispr
 go-race-concurrent:
 	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
 
+# Fills the Go build cache and the linter's cache for `make lint` and `make race-quick`, and runs no tests.
+.PHONY: precompile
+precompile: go-lint $(BUF) plugins
+	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT_PACKAGES) > /dev/null
+	$(BENCH) list -test -export ./... > /dev/null
+
 .PHONY: go-race
 go-race: build object-servers earlier-build
 	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
