@@ -81,7 +81,7 @@ are read one after the other, so they can disagree while partitions move.`,
 
 func readGroup(ctx context.Context, env *cmdutil.Env, name string, stale bool) (*group, error) {
 	if err := lockname.Validate(name); err != nil {
-		return nil, exit.Usagef("", "%v", err)
+		return nil, exit.Usagef("", "invalid name %q: %v", name, err)
 	}
 	request := &holdfastv1.GetLockRequest{Name: name + cmdutil.GroupMembersSuffix, Namespace: env.Namespace, Stale: stale}
 	members, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, request)

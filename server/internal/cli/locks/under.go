@@ -50,7 +50,7 @@ func runUnder(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, re
 		return err
 	}
 	defer closeSDK(client)
-	ctx, cancel := context.WithTimeout(ctx, env.Timeout) // bounds only the first renewal
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stopListening := cancelOnSignal(s.Signals, cancel)
 	started := false

@@ -119,7 +119,8 @@ func (w *watchdog) run(signals <-chan os.Signal) syscall.WaitStatus {
 		}
 		next := w.lock.Remaining() - w.grace
 		_, asked := w.lock.ReleaseRequest() // a later request can replace the first, and only polling reveals it
-		if w.lost || (exited || asked) && next > supervise.PollInterval {
+		borrowed := w.flags.under != ""     // any renewal can reveal an earlier deadline
+		if w.lost || (exited || asked || borrowed) && next > supervise.PollInterval {
 			next = supervise.PollInterval
 		}
 		select {
@@ -223,6 +224,9 @@ func (w *watchdog) checkExpiry() {
 		return // renewed in the meantime, or left to handleLoss
 	}
 	reason := "could not be renewed and"
+	if w.flags.under != "" {
+		reason = "could not be renewed, or is reaching its maximum hold time or revocation, and"
+	}
 	if !w.holdDeadline.IsZero() && time.Until(w.holdDeadline) < remaining+holdSlack {
 		reason = "is reaching its --max-hold and"
 	}

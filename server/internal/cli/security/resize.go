@@ -61,8 +61,11 @@ func parseSize(text string) (uint32, error) {
 
 func runResize(ctx context.Context, env *cmdutil.Env, name string, size uint32, dryRun bool) error {
 	namespace := cmp.Or(env.Namespace, "default")
-	if err := cmp.Or(lockname.Validate(name), lockname.ValidateNamespace(namespace)); err != nil {
-		return exit.Usagef("resize applies to one semaphore in one namespace", "%v", err)
+	if err := lockname.Validate(name); err != nil {
+		return exit.Usagef("resize applies to one semaphore, not to a prefix", "invalid name %q: %v", name, err)
+	}
+	if err := lockname.ValidateNamespace(namespace); err != nil {
+		return exit.Usagef("resize applies to one namespace", "invalid namespace %q: %v", namespace, err)
 	}
 	if err := requireHome(ctx, env, namespace); err != nil {
 		return err
