@@ -148,7 +148,7 @@ export function usePage<I extends DescMessage, R extends Message & { nextPageTok
     const responses: R[] = [];
     let pageToken = tokens.at(-1) ?? "";
     do {
-      const pageSize = search ? MAX_PAGE_SIZE : size - rows.length;
+      const pageSize = search ? MAX_PAGE_SIZE : Math.min(size - rows.length, MAX_PAGE_SIZE);
       const response = await call(method, { ...request, pageToken, pageSize }, { signal });
       responses.push(response);
       rows.push(...rowsOf(response));

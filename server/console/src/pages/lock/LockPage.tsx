@@ -1,4 +1,4 @@
-import { type Lock, LockService } from "@gen/lock_pb";
+import { type Holder, type Lock, LockService } from "@gen/lock_pb";
 import { Button, Group } from "@mantine/core";
 import { Link } from "react-router";
 import { isPermanent } from "@/api/errors";
@@ -25,6 +25,7 @@ import { useLinks, useNamespace, useParam } from "@/lib/location";
 import { BlockerChain } from "./BlockerChain";
 import { Cover } from "./Cover";
 import { History } from "./History";
+import { Partitions } from "./Partitions";
 
 const MAX_ROWS = 100;
 
@@ -56,6 +57,7 @@ export function LockPage() {
           lock && (
             <>
               {lock.coveredBy.length > 0 && <Cover lock={lock} />}
+              <Partitions lock={lock} />
               <Holders lock={lock} />
               <Queue lock={lock} />
               {lock.waitersTotal > 0 && <BlockerChain key={name} lock={lock} />}
@@ -79,6 +81,7 @@ function Holders({ lock }: { lock: Lock }) {
     0,
     ...lock.tombstones.filter((tombstone) => !tombstone.minHold).map((tombstone) => millis(tombstone.expiresIn)),
   );
+  const slotsOf = ({ grant }: Holder) => grant?.claims.find(({ name }) => name === lock.name)?.slots.join(", ");
   return (
     <Panel
       title="Holders"
@@ -111,6 +114,7 @@ function Holders({ lock }: { lock: Lock }) {
         columns={[
           { title: "Holder", cell: (holder) => <Who client={holder} /> },
           { title: "Holds", cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} /> },
+          ...(lock.holders.some(slotsOf) ? [{ title: "Slots", cell: slotsOf }] : []),
           { title: "Held for", cell: ({ age }) => <Since age={age} /> },
           { title: "Expires in", cell: ({ grant }) => <Expiry grant={grant} /> },
           { title: "Fencing token", right: true, cell: ({ grant }) => grant?.token },
