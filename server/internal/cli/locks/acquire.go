@@ -72,7 +72,8 @@ func (f *acquireFlags) register(env *cmdutil.Env, cmd *cobra.Command, waitUsage 
 
 // readParents sets f.parents from the environment, unless --no-reentry was given.
 func (f *acquireFlags) readParents(env *cmdutil.Env) error {
-	if f.parents = newLineage(env); f.noReentry {
+	f.parents = newLineage(env)
+	if f.noReentry {
 		return nil
 	}
 	return f.parents.inherit()

@@ -76,7 +76,7 @@ func runResize(ctx context.Context, env *cmdutil.Env, name string, size uint32, 
 			if !d.serves(namespace) {
 				continue
 			}
-			if note, err = reviewResize(ctx, d.cluster.Env, name, size); err != nil {
+			if note, err = reviewResize(ctx, d.cluster.Env, namespace, name, size); err != nil {
 				return err
 			}
 			setResize(d.Document, namespace, name, size)
@@ -96,7 +96,8 @@ func setResize(d *policy.Document, namespace, name string, size uint32) {
 	case i < 0 && size > 0:
 		d.Locks = append(d.Locks, policy.LockPolicy{Namespace: namespace, Prefix: name, LockSettings: policy.LockSettings{Resize: size}})
 	case i >= 0 && d.Locks[i].Resize != size:
-		if d.Locks[i].Resize = size; d.Locks[i].LockSettings == (policy.LockSettings{}) {
+		d.Locks[i].Resize = size
+		if d.Locks[i].LockSettings == (policy.LockSettings{}) {
 			d.Locks = slices.Delete(d.Locks, i, i+1)
 		}
 	}
@@ -104,9 +105,9 @@ func setResize(d *policy.Document, namespace, name string, size uint32) {
 
 // reviewResize refuses to resize a running partition group, and returns what else the operator may not expect.
 // An administrator who may not read the lock gets neither.
-func reviewResize(ctx context.Context, env *cmdutil.Env, name string, size uint32) (note string, err error) {
+func reviewResize(ctx context.Context, env *cmdutil.Env, namespace, name string, size uint32) (note string, err error) {
 	read := func(name string) (*holdfastv1.Lock, error) {
-		res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, &holdfastv1.GetLockRequest{Name: name, Namespace: env.Namespace})
+		res, err := cmdutil.Invoke(ctx, env, true, (*cmdutil.Node).GetLock, &holdfastv1.GetLockRequest{Name: name, Namespace: namespace})
 		if cmdutil.IsDenied(err) {
 			err = nil
 		}
@@ -120,7 +121,7 @@ func reviewResize(ctx context.Context, env *cmdutil.Env, name string, size uint3
 		return "", err
 	}
 	if lock.GetPermits() == 0 {
-		return fmt.Sprintf("%s is not in use as a semaphore %s; the size applies once it is", output.Printable(name), env.InNamespace()), nil
+		return fmt.Sprintf("%s is not in use as a semaphore in namespace %s; the size applies once it is", output.Printable(name), namespace), nil
 	}
 	if group, ok := strings.CutSuffix(name, cmdutil.GroupMembersSuffix); ok {
 		parts, err := read(group + cmdutil.GroupPartsSuffix)
