@@ -25,7 +25,7 @@ WORKERS := conformance/bench/workers
 .PHONY: bench-python bench-java bench-ts
 bench-python: .cache/bench/python/ready
 
-.cache/bench/python/ready: $(WORKERS)/python/requirements.txt | python-setup
+.cache/bench/python/ready: $(WORKERS)/python/requirements.txt .python-version | python-setup
 	rm -rf $(@D)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --target $(@D) -r $<
 	@touch $@

@@ -37,7 +37,7 @@ OPENAPI_VENV := .cache/openapi-venv
 openapi-test: build $(OPENAPI_VENV)/ready
 	cd $(OPENAPI_VENV) && bin/python -B -m pytest -q -p no:cacheprovider $(ROOT)/conformance/openapi
 
-$(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt
-	$(PYTHON) -m venv $(OPENAPI_VENV)
+$(OPENAPI_VENV)/ready: conformance/openapi/requirements.txt .python-version
+	$(PYTHON) -m venv --clear $(OPENAPI_VENV)
 	$(OPENAPI_VENV)/bin/pip install --quiet --disable-pip-version-check -r $<
 	@touch $@

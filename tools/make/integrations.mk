@@ -55,7 +55,7 @@ step-integrations-python: build python-setup $(FRAMEWORKS)/ready
 step-integrations-schedulers: build python-setup ts-setup $(FRAMEWORKS)/ready
 step-integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/ready
 
-$(FRAMEWORKS)/ready: $(INTEGRATION_TESTS)/requirements.txt | python-setup
+$(FRAMEWORKS)/ready: $(INTEGRATION_TESTS)/requirements.txt .python-version | python-setup
 	rm -rf $(@D)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --no-compile --target $(@D) -r $<
 	@touch $@

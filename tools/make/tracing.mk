@@ -12,7 +12,7 @@ step-tracing-e2e: build python-setup java-driver ts-setup
 	$(BUILD_TOOL) .
 
 # The OTLP exporters of the Python and Java programs.
-.cache/tracing/ready: $(TRACING_CLIENTS)/requirements.txt $(TRACING_CLIENTS)/pom.xml sdk-java/pom.xml | python-setup
+.cache/tracing/ready: $(TRACING_CLIENTS)/requirements.txt $(TRACING_CLIENTS)/pom.xml sdk-java/pom.xml .python-version | python-setup
 	rm -rf $(@D)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --no-compile --target $(@D)/python -r $<
 	mvn -q -B -C -f $(TRACING_CLIENTS)/pom.xml dependency:copy-dependencies -DoutputDirectory=$(ROOT)/$(@D)/java

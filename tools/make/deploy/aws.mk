@@ -16,7 +16,7 @@ aws-test: $(AWS_VENV)/ready $(AWS_PROVIDER)/plugins
 	shellcheck --exclude SC1091 server/deploy/aws/*.sh server/deploy/aws/node/*.sh
 	$(call deploy-go-test,aws)
 
-$(AWS_VENV)/ready: server/test/deploy/aws/requirements.txt
+$(AWS_VENV)/ready: server/test/deploy/aws/requirements.txt .python-version
 	$(PYTHON) -m venv --clear $(AWS_VENV)
 	$(AWS_VENV)/bin/pip install --quiet --disable-pip-version-check -r $<
 	touch $@
