@@ -1,7 +1,5 @@
 """Shared fixtures. Servers run $HOLDFAST_BIN, or else the repository's bin/holdfast."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """A session harness with a virtual clock and a scripted transport, run on the test's event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

@@ -1,7 +1,5 @@
 """A fake node with replaceable request handlers, for transport tests."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

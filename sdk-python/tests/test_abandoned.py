@@ -1,7 +1,5 @@
 """Handles that are garbage collected while they are held (HF-11.37)."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import time

@@ -1,7 +1,5 @@
 """Attempt timeouts that adapt to a slow cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

@@ -1,7 +1,5 @@
 """Each address of a host name is an endpoint (HF-11.39)."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import threading

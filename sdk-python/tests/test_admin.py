@@ -1,7 +1,5 @@
 """Retries of administrative calls."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

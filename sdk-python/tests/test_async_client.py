@@ -1,9 +1,6 @@
 """The asyncio client against a real server."""
 
-from __future__ import annotations
-
 import asyncio
-import sys
 import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -100,29 +97,26 @@ async def test_asyncio_timeout_cancels_wait(
     client: AsyncClient, other: AsyncClient, name: str
 ) -> None:
     async with client.lock(name):
-        with pytest.raises(asyncio.TimeoutError):
+        with pytest.raises(TimeoutError):
             await asyncio.wait_for(other.lock(name).acquire(), 0.1)
         await wait_for_waiters(client, name, 0)
-        if sys.version_info >= (3, 11):
-            with pytest.raises(TimeoutError):
-                async with asyncio.timeout(0.1):
-                    await other.lock(name).acquire()
-            await wait_for_waiters(client, name, 0)
+        with pytest.raises(TimeoutError):
+            async with asyncio.timeout(0.1):
+                await other.lock(name).acquire()
+        await wait_for_waiters(client, name, 0)
     await wait_until_free(client, name)
 
 
 async def test_task_group_failure_cancels_wait(
     client: AsyncClient, other: AsyncClient, name: str
 ) -> None:
-    if sys.version_info < (3, 11):
-        return
     async with client.lock(name):
 
         async def fail() -> None:
             await wait_for_waiters(client, name)
             raise KeyError("own")
 
-        with pytest.raises(ExceptionGroup) as group:  # noqa: F821
+        with pytest.raises(ExceptionGroup) as group:
             async with asyncio.TaskGroup() as g:
                 g.create_task(other.lock(name).acquire())
                 g.create_task(fail())
@@ -190,8 +184,7 @@ async def test_cancel_on_loss(client: AsyncClient, name: str) -> None:
     assert lost.value.lost_reason is holdfast.LostReason.REVOKED
     task = asyncio.current_task()
     assert task is not None
-    if sys.version_info >= (3, 11):
-        assert task.cancelling() == 0
+    assert task.cancelling() == 0
     await asyncio.sleep(0)  # Raises if a cancellation is still pending.
 
 

@@ -1,7 +1,5 @@
 """The quotas and decisions of a group's members (HF-11.43)."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

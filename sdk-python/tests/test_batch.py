@@ -1,7 +1,5 @@
 """Batching, request IDs and retries, on a virtual clock."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The blocking client against a real server."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import threading

@@ -1,7 +1,5 @@
 """The clocks for local deadlines."""
 
-from __future__ import annotations
-
 from holdfast._runtime.clock import SUSPEND_JUMP, SuspendDetectingClock, system_clock
 
 S = 10**9

@@ -1,7 +1,5 @@
 """Closing a client never releases a lock under running code (HF-11.9)."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 

@@ -1,7 +1,5 @@
 """Leader discovery and failover on a real three-node cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """HF-11.13: endpoints of different clusters are reported although each of them works."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 

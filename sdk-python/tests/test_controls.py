@@ -1,7 +1,5 @@
 """Operator controls, permit counts and declaration scopes, against a real server."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import uuid

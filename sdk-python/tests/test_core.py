@@ -1,7 +1,5 @@
 """The client lifecycle: opening sessions, closing, and garbage collection."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

@@ -1,7 +1,5 @@
 """Token options (HF-11.14). The conformance suite covers rotation against secured nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -1,7 +1,5 @@
 """`locked` keeps the work under its lock, and under the right name (HF-11.36)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """Grants that outlive their client."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

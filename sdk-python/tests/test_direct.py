@@ -1,7 +1,5 @@
 """A lone caller sends its own batches, and the engine adopts those that are not routine."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import select

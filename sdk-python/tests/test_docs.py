@@ -1,7 +1,5 @@
 """Runs the example programs and the README snippets."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

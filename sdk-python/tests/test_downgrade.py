@@ -1,7 +1,5 @@
 """Downgrades and rollbacks that race with other operations (HF-11.5)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Leader election."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from typing import Any

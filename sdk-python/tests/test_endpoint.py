@@ -1,7 +1,5 @@
 """Endpoint URLs, and each endpoint's connection pools."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import re

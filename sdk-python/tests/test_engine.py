@@ -1,7 +1,5 @@
 """The waiting primitives."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

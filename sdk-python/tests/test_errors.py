@@ -1,7 +1,5 @@
 """The exception classes."""
 
-from __future__ import annotations
-
 import copy
 import json
 import pickle

@@ -1,7 +1,5 @@
 """The event stream and recovery from missed events, on a virtual clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

@@ -1,7 +1,5 @@
 """Which locks are released when the interpreter exits."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import subprocess

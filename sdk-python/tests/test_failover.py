@@ -1,7 +1,5 @@
 """HF-11.7: when the failover monitor leaves a node, also after a fork and under gevent."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import selectors

@@ -1,7 +1,5 @@
 """The fencing token helpers."""
 
-from __future__ import annotations
-
 import contextlib
 import sqlite3
 

@@ -1,7 +1,5 @@
 """A forked child never renews or relies on its parent's locks, but can acquire its own."""
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import os

@@ -1,7 +1,5 @@
 """The blocking client under gevent. Patching is global, so each program has its own process."""
 
-from __future__ import annotations
-
 import pytest
 
 from conftest import run_python

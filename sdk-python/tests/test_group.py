@@ -1,7 +1,5 @@
 """Partition groups (HF-11.42 to HF-11.44)."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Conversions, loss and callbacks of handles, against a real server."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Operations on one hold must not scan all holds of the session."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

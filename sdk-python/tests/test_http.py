@@ -1,7 +1,5 @@
 """The HTTP connection pool."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -146,7 +144,7 @@ async def test_unread_stream_applies_backpressure(env: TransportHarness) -> None
             writer.write(f"{len(chunk):x}\r\n".encode() + chunk + b"\r\n")
             try:
                 await with_timeout(writer.drain(), 3.0)
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 blocked.set()
                 break
         writer.close()

@@ -1,7 +1,5 @@
 """A signal on any line of the SDK must not leak a lock or break the client."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import linecache
@@ -133,7 +131,7 @@ def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> N
 @pytest.mark.parametrize("calls", [False, True])
 @pytest.mark.e2e
 def test_locked_interrupted_at_every_line(url: str, other: Client, name: str, calls: bool) -> None:
-    """Since Python 3.11 an interrupt may also come before the first line of `__exit__`."""
+    """An interrupt may also come before the first line of `__exit__`."""
     with Client(url) as client:
 
         @client.locked(name)

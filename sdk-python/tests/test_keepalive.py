@@ -1,7 +1,5 @@
 """The timing of session renewals, on a virtual clock."""
 
-from __future__ import annotations
-
 import asyncio
 
 from fakes import SessionHarness, acquire_hold, run_ready_tasks

@@ -1,7 +1,5 @@
 """Imports, including type-only ones, must follow the layers in DESIGN.md and form no cycle."""
 
-from __future__ import annotations
-
 import ast
 from graphlib import TopologicalSorter
 from importlib.util import resolve_name

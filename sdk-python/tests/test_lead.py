@@ -1,7 +1,5 @@
 """`Election.lead` (HF-11.45)."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from typing import Any

@@ -1,7 +1,5 @@
 """HF-11.12: bursts of calls are limited, so that they cannot delay renewals."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -1,7 +1,5 @@
 """Acquiring locks with the blocking client, against a real server."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -1,7 +1,5 @@
 """Validation and conversion of arguments and options."""
 
-from __future__ import annotations
-
 import math
 import ssl
 import threading

@@ -1,7 +1,5 @@
 """Grants that no caller is waiting for, on a virtual clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

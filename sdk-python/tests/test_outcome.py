@@ -1,7 +1,5 @@
 """Late and out-of-order results, on a virtual clock."""
 
-from __future__ import annotations
-
 import pytest
 
 import holdfast

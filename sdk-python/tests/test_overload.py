@@ -1,7 +1,5 @@
 """HF-11.18: a refused session is bounded by the wait limit, not by the call timeout."""
 
-from __future__ import annotations
-
 import pytest
 
 from conftest import fails_with

@@ -1,7 +1,5 @@
 """Builds the package and installs it into clean environments. Requires a package index."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import zipfile

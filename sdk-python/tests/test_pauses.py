@@ -1,7 +1,5 @@
 """A session that ends while the client holds nothing does not fail the next acquire (HF-11.40)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 

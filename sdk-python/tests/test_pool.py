@@ -1,7 +1,5 @@
 """Numbered permits and pools (HF-11.41)."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import replace
 from typing import Any

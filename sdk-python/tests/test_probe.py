@@ -1,7 +1,5 @@
 """HF-11.7: probes move a client away from a node that accepts connections but never responds."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import logging

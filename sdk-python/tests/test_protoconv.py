@@ -1,7 +1,5 @@
 """Conversions between protobuf messages and SDK types."""
 
-from __future__ import annotations
-
 from holdfast._errors import LostReason
 from holdfast._gen.holdfast.v1 import types_pb
 from holdfast._protoconv import duration_to_proto, enum_name, lost_reason_from_name

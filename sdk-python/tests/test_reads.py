@@ -1,7 +1,5 @@
 """Listings, watches and wait explanations."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from typing import Any

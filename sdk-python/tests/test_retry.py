@@ -1,7 +1,5 @@
 """Retry backoff."""
 
-from __future__ import annotations
-
 from holdfast import Reason
 from holdfast._errors import error
 from holdfast._transport.retry import backoff, max_backoff, retry_delay

@@ -1,7 +1,5 @@
 """The reentrant lock as a replacement for threading.RLock."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib.util
 import threading

@@ -1,7 +1,5 @@
 """Redirects between clusters. The conformance suite covers sessions and watches."""
 
-from __future__ import annotations
-
 import json
 import os
 import ssl

@@ -1,7 +1,5 @@
 """`Client.run`: retrying deadlock victims (HF-11.7)."""
 
-from __future__ import annotations
-
 import gc
 import threading
 import weakref

@@ -1,12 +1,9 @@
 """The re-entry rule (HF-11.5)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
 import signal
-import sys
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
@@ -415,9 +412,7 @@ async def in_task_group(coroutine) -> None:
 
 
 @pytest.mark.parametrize("action", DeadlockAction)
-@pytest.mark.parametrize(
-    "spawn", [asyncio.gather, *([in_task_group] if sys.version_info >= (3, 11) else [])]
-)
+@pytest.mark.parametrize("spawn", [asyncio.gather, in_task_group])
 async def test_run_retries_when_a_child_is_the_victim(
     aclient: AsyncClient, name: str, action: DeadlockAction, spawn
 ) -> None:

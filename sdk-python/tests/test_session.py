@@ -1,7 +1,5 @@
 """Session deadlines, the at-risk signal and loss, on a virtual clock."""
 
-from __future__ import annotations
-
 import pytest
 
 import holdfast

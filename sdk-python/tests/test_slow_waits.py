@@ -1,7 +1,5 @@
 """The warning about an acquire that may wait forever (HF-11.5)."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """Spans and metrics, recorded with OpenTelemetry's in-memory exporters."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The controls of the test server, and the pytest plugin."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Endpoint selection, redirects, streams and error handling, against fake nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

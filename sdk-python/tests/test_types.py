@@ -1,7 +1,5 @@
 """The public value types."""
 
-from __future__ import annotations
-
 from holdfast import Mode
 
 

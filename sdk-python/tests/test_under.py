@@ -1,7 +1,5 @@
 """Working under another process's grant (HF-11.47), and lost parents (HF-11.48)."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

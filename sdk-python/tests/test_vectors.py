@@ -1,7 +1,5 @@
 """The test vectors in conformance/vectors, which all SDKs share."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable
@@ -44,7 +42,7 @@ def failure_of(outcome: str) -> BaseException | None:
         "held": None,
         "queued": None,
         "transport_error": translate_error(ConnectionRefusedError("refused")),
-        "attempt_timeout": translate_error(asyncio.TimeoutError()),
+        "attempt_timeout": translate_error(TimeoutError()),
         "unknown": translate_error(ConnectError("unknown", "?")),
         "unavailable": translate_error(ConnectError("unavailable", "?")),
         "caller_cancelled": asyncio.CancelledError(),

@@ -1,7 +1,5 @@
 """Concurrent requests to real web servers increment a counter under one shared Lock object."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os

@@ -1,13 +1,9 @@
 """Type assertions for the public API. `make python-lint` checks this file; it is never run."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from datetime import timedelta
-from typing import Any
-
-from typing_extensions import assert_type
+from typing import Any, assert_type
 
 import holdfast
 from holdfast import AsyncClient, AsyncHandle, Client, Handle, LockEvent
@@ -35,7 +31,7 @@ def blocking(client: Client) -> None:
     assert_type(work(1), str)
     assert_type(skip(1, by="y"), str | None)
     assert_type(client.run(lambda: 1), int)
-    assert_type(client.watch("a"), Generator[LockEvent, None, None])
+    assert_type(client.watch("a"), Generator[LockEvent])
     assert_type(client.acquire_detached("a", ttl=5.0).session_id, int)
     with client.pool("a", ["x"]) as (item, permit), client.under("1-2") as grant:
         assert_type((item, permit, grant), tuple[str, Handle, holdfast.BorrowedGrant])
@@ -74,6 +70,6 @@ async def asynchronous(client: AsyncClient) -> None:
     assert_type(await client.pool("a", [1]).try_acquire(), tuple[int, AsyncHandle] | None)
     assert_type(await client.election("a").lead("v", lambda handle: work(handle.token)), str)
     assert_type(await skip(), str | None)
-    assert_type(client.watch("a"), AsyncGenerator[LockEvent, None])
+    assert_type(client.watch("a"), AsyncGenerator[LockEvent])
     f: Callable[[int], Coroutine[Any, Any, str]] = work
     assert_type(f, Callable[[int], Coroutine[Any, Any, str]])

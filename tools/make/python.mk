@@ -6,7 +6,7 @@ VENV   := sdk-python/.venv
 .PHONY: python-setup
 python-setup: $(VENV)/ready
 
-$(VENV)/ready: sdk-python/requirements-dev.txt sdk-python/pyproject.toml
+$(VENV)/ready: sdk-python/requirements-dev.txt sdk-python/pyproject.toml .python-version
 	$(PYTHON) -m venv --clear $(VENV)
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check -r sdk-python/requirements-dev.txt
 	$(VENV)/bin/pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation -e sdk-python
@@ -37,21 +37,3 @@ python-generate: python-setup $(BUF)
 python-docs: python-setup
 	cd sdk-python && rm -rf .docs && \
 	.venv/bin/python -W error -m pdoc -t pdoc-templates -o .docs holdfast holdfast.fence holdfast.testing
-
-PYTHONS ?= 3.10 3.11 3.12 3.13 3.14
-
-# Check types and dependencies for each of PYTHONS, and run the tests on the installed versions.
-.PHONY: python-versions
-python-versions: build python-setup
-	@cd sdk-python && rm -rf dist && .venv/bin/pip wheel --quiet --no-deps --no-build-isolation -w dist . && \
-	for version in $(PYTHONS); do \
-		echo "== Python $$version" && \
-		.venv/bin/pip install --quiet --disable-pip-version-check --dry-run --ignore-installed --only-binary :all: \
-			--python-version $$version --target dist/none dist/holdfast_client-*.whl && \
-		.venv/bin/mypy --python-version $$version || exit 1; \
-		python$$version -c "" 2> /dev/null || { echo "no python$$version: no tests"; continue; }; \
-		env=$(ROOT)/.cache/python$$version && python$$version -m venv --clear $$env && \
-		$$env/bin/pip install --quiet --disable-pip-version-check $$(echo dist/holdfast_client-*.whl)[otel] \
-			opentelemetry-sdk pytest pytest-asyncio pytest-xdist fastapi gevent gunicorn uvicorn && \
-		$$env/bin/python -m pytest -q || exit 1; \
-	done

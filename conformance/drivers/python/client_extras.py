@@ -1,7 +1,5 @@
 """The actions of the `Extra` command that need only a client. Each returns the cells of its row."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import threading

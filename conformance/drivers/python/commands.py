@@ -1,7 +1,5 @@
 """Executes the commands of the driver protocol and reports their results."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

@@ -5,8 +5,6 @@ public API. Commands for the blocking client never suspend and run on threads. C
 asyncio client share one event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

@@ -1,7 +1,5 @@
 """Lets one coroutine use either the blocking or the asyncio API."""
 
-from __future__ import annotations
-
 import inspect
 from typing import Any
 

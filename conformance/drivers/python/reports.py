@@ -1,7 +1,5 @@
 """Writes results and events to the runner."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,7 +1,5 @@
 """Converts the results of reads and watches to the rows of the driver protocol."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from gen.holdfast.conformance.v1 import driver_pb as pb

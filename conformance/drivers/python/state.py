@@ -1,7 +1,5 @@
 """The clients, handles and running commands that the runner has created."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import threading

@@ -1,7 +1,5 @@
 """The `Work` command, which runs one function through a group, an election or a borrowed grant."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,15 +1,12 @@
 """The error classes and their reasons (HF-11.10)."""
 
-from __future__ import annotations
-
 import copy
 import enum
-from typing import TypeVar
 
 from ._types import Blocker, CycleStep
 
 
-class Reason(str, enum.Enum):
+class Reason(enum.StrEnum):
     """The machine-readable cause of an error. Match on this or on the class, not on the message.
 
     docs/reference/errors.md describes each reason.
@@ -60,7 +57,7 @@ class Reason(str, enum.Enum):
     CLOSED = "CLOSED"
 
 
-class LostReason(str, enum.Enum):
+class LostReason(enum.StrEnum):
     """Why a lock was lost."""
 
     EXPIRED = "expired"
@@ -161,10 +158,7 @@ def error(
     return err
 
 
-E = TypeVar("E", bound=HoldfastError)
-
-
-def copy_error(e: E) -> E:
+def copy_error[E: HoldfastError](e: E) -> E:
     """Copy a stored error before raising it. A shared instance would accumulate tracebacks."""
     err = copy.copy(e)
     err.__cause__, err.__traceback__ = e.__cause__, None

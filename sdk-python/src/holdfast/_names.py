@@ -1,7 +1,5 @@
 """Lock names."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Conversions between protobuf messages and the SDK's public types."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import Any

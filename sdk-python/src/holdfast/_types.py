@@ -1,7 +1,5 @@
 """Public value types. They are immutable, and durations are in seconds unless stated otherwise."""
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass
 

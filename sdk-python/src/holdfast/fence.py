@@ -10,8 +10,6 @@ key-value store. The check and the access must be atomic: use one transaction, o
 stored value. Otherwise a later holder can write between them.
 """
 
-from __future__ import annotations
-
 import enum
 import inspect
 import threading

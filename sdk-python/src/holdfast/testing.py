@@ -11,8 +11,6 @@ In pytest, the fixture `holdfast_server` is a new `Server` for each test, `holdf
 `Link` to it, and `holdfast_client` is a `Client` that uses that link.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import os
@@ -23,9 +21,8 @@ import signal
 import subprocess
 import threading
 from types import TracebackType
+from typing import Self
 from urllib.parse import urlencode, urlsplit
-
-from typing_extensions import Self
 
 from ._api.options import Seconds, to_seconds
 

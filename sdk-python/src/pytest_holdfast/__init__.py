@@ -4,8 +4,6 @@ pytest loads this module in every run. It is outside the `holdfast` package, and
 when a test uses a fixture, so that it neither slows other runs nor precedes their coverage tools.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

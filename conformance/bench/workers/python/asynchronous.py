@@ -1,7 +1,5 @@
 """The operations, on the SDK's asyncio client."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time
@@ -54,7 +52,7 @@ async def _run(s: Sample, client: AsyncClient, endpoints: list[str], cleanups: A
         await cycle(other, s.name)
         return other
 
-    async def notify(watches: list[AsyncGenerator[LockEvent, None]]) -> None:
+    async def notify(watches: list[AsyncGenerator[LockEvent]]) -> None:
         async with client.lock(s.name):
             for watch in watches:
                 while (await anext(watch)).kind != "GRANTED":

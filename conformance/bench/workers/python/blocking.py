@@ -1,7 +1,5 @@
 """The operations, on threads."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

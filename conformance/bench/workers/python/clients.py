@@ -1,7 +1,5 @@
 """The blocking interfaces."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import queue

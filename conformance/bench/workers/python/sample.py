@@ -1,7 +1,5 @@
 """A request and its measurement."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The Python worker of `make bench`. ../README.md defines its protocol."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

@@ -4,8 +4,6 @@ The code under the lock may still be running. The lock therefore stays for as lo
 process had died at that moment: until the session's current deadline, plus the lock delay.
 """
 
-from __future__ import annotations
-
 import functools
 import logging
 import sys

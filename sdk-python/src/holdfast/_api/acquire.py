@@ -1,7 +1,5 @@
 """The acquire path, shared by the blocking and asyncio APIs."""
 
-from __future__ import annotations
-
 import math
 import threading
 import time

@@ -1,7 +1,5 @@
 """The administrative API: revocation, freezes, deadlock history and cluster status."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from dataclasses import dataclass

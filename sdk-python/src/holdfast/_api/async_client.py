@@ -1,14 +1,10 @@
 """The asyncio client."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import Any, Literal, TypeVar, overload
-
-from typing_extensions import ParamSpec, Self, Unpack
+from typing import Any, Literal, Self, Unpack, overload
 
 from .._errors import BusyError
 from .._gen.holdfast.v1.lock_pb import ExplainWaitRequest
@@ -39,9 +35,6 @@ from .pool import AsyncPool
 from .run import run
 from .under import AsyncBorrowedGrant, AsyncUnder
 
-P = ParamSpec("P")
-R = TypeVar("R")
-T = TypeVar("T")
 _strategy = AsyncWait()
 
 
@@ -121,7 +114,7 @@ class AsyncClient:
             Options(cancel_on_loss=cancel_on_loss).updated(defaults, AcquireOptions),
         )
 
-    def pool(
+    def pool[T](
         self,
         name: str,
         items: Iterable[T],
@@ -171,7 +164,7 @@ class AsyncClient:
         )
 
     @overload
-    def locked(
+    def locked[**P, R](
         self,
         name: str | Callable[..., str],
         *,
@@ -180,7 +173,7 @@ class AsyncClient:
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R]]]: ...
     @overload
-    def locked(
+    def locked[**P, R](
         self,
         name: str | Callable[..., str],
         *,
@@ -188,7 +181,7 @@ class AsyncClient:
         reentrant: bool = False,
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, Awaitable[R]]], Callable[P, Coroutine[Any, Any, R | None]]]: ...
-    def locked(
+    def locked[**P, R](
         self,
         name: str | Callable[..., str],
         *,
@@ -280,7 +273,7 @@ class AsyncClient:
         """
         return AsyncUnder(self._core, ref, cancel_on_loss)
 
-    async def run(self, fn: Callable[[], Awaitable[T]]) -> T:
+    async def run[T](self, fn: Callable[[], Awaitable[T]]) -> T:
         """Call a function, and again after a backoff if it or a task inside it is a deadlock victim.
 
         The function must release its own locks, preferably with `with` blocks, because another task may
@@ -331,7 +324,7 @@ class AsyncClient:
 
     async def watch(
         self, prefix: str = "", *, cursor: str = "", cancel: Cancel | None = None
-    ) -> AsyncGenerator[LockEvent, None]:
+    ) -> AsyncGenerator[LockEvent]:
         """Yield events for the locks at and below `prefix` until closed or cancelled.
 
         The first event is `PROGRESS`, and every later change is delivered. Pass a
@@ -400,7 +393,7 @@ class AsyncClient:
             self._core.config.logger.warning("failed to close the client", exc_info=True)
 
 
-async def _iterate(pages: reads.Paginator[T]) -> AsyncIterator[T]:
+async def _iterate[T](pages: reads.Paginator[T]) -> AsyncIterator[T]:
     while True:
         try:
             yield await pages.next(_strategy)

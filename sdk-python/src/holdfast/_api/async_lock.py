@@ -1,13 +1,9 @@
 """Locks and handles of the asyncio API."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from types import TracebackType
-from typing import Any
-
-from typing_extensions import Self, Unpack
+from typing import Any, Self, Unpack
 
 from .._errors import BusyError, LostError, copy_error
 from .._runtime.engine import AsyncWait
@@ -169,8 +165,7 @@ class CancelOnLoss:
         self._state.loss.remove(self._on_lost)
         if not self._fired:
             return None
-        uncancel = getattr(self._task, "uncancel", None)  # Python 3.11
-        others = uncancel() if uncancel is not None else 0
+        others = self._task.uncancel()
         if isinstance(exc, asyncio.CancelledError) and not others:
             return None if self._state.hold.lost is None else copy_error(self._state.hold.lost)
         return None

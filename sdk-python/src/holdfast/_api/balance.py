@@ -10,8 +10,6 @@ A join never raises another member's quota, and a departure never lowers one, so
 moves happen. A stale view affects the balance, but never exclusion, which the locks provide.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Sequence
 

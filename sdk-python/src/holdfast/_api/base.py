@@ -1,14 +1,10 @@
 """Option types, base classes and helpers that the blocking and asyncio APIs share."""
 
-from __future__ import annotations
-
 import logging
 import ssl
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import fields, replace
-from typing import Any
-
-from typing_extensions import Self, TypedDict
+from typing import Any, Self, TypedDict
 
 from .._errors import HoldfastError, InvalidArgumentError, LostReason
 from .._protoconv import enum_name, mode_to_proto

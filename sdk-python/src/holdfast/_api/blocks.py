@@ -1,10 +1,7 @@
 """Pairs `__exit__` with `__enter__` on a lock object that several callers use at once."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from .._errors import LostError
 from .._session.state import HandleState
@@ -12,17 +9,15 @@ from .core import Core
 from .handle import begin_release, check
 from .scope import current_caller, open_blocks
 
-T = TypeVar("T")
-
 
 @dataclass(eq=False)
-class Entry(Generic[T]):
+class Entry[T]:
     state: HandleState
     value: T
     exit_call: object = None
 
 
-class OpenBlocks(Generic[T]):
+class OpenBlocks[T]:
     """The open blocks of one lock object.
 
     An exit belongs to the innermost block of the same caller and context, or else to the only open
@@ -118,7 +113,7 @@ class OpenBlocks(Generic[T]):
             return matches[-1]
 
 
-def _may_end(innermost: HandleState, outer: list[Entry[T]]) -> bool:
+def _may_end[T](innermost: HandleState, outer: list[Entry[T]]) -> bool:
     """Report whether the innermost block stays protected if it is not the one that is ending.
 
     Generators on one thread can leave their blocks in any order.

@@ -1,14 +1,10 @@
 """The blocking client."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager
 from types import TracebackType
-from typing import Any, Literal, TypeVar, overload
-
-from typing_extensions import ParamSpec, Self, Unpack
+from typing import Any, Literal, Self, Unpack, overload
 
 from .._errors import BusyError
 from .._gen.holdfast.v1.lock_pb import ExplainWaitRequest
@@ -39,9 +35,6 @@ from .pool import Pool
 from .run import run
 from .under import BorrowedGrant, Under
 
-P = ParamSpec("P")
-R = TypeVar("R")
-T = TypeVar("T")
 _strategy = BlockingWait()
 
 
@@ -102,7 +95,7 @@ class Client:
         claim = semaphore_claim(name, permits, take, numbered, prefer_slots)
         return Semaphore(self._core, (claim,), Options().updated(defaults, AcquireOptions))
 
-    def pool(
+    def pool[T](
         self,
         name: str,
         items: Iterable[T],
@@ -148,7 +141,7 @@ class Client:
         )
 
     @overload
-    def locked(
+    def locked[**P, R](
         self,
         name: str | Callable[..., str],
         *,
@@ -157,7 +150,7 @@ class Client:
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, R]], Callable[P, R]]: ...
     @overload
-    def locked(
+    def locked[**P, R](
         self,
         name: str | Callable[..., str],
         *,
@@ -165,7 +158,7 @@ class Client:
         reentrant: bool = False,
         **options: Unpack[AcquireOptions],
     ) -> Callable[[Callable[P, R]], Callable[P, R | None]]: ...
-    def locked(
+    def locked[**P, R](
         self,
         name: str | Callable[..., str],
         *,
@@ -261,7 +254,7 @@ class Client:
         """
         return Under(self._core, ref)
 
-    def run(self, fn: Callable[[], T]) -> T:
+    def run[T](self, fn: Callable[[], T]) -> T:
         """Call a function, and again after a backoff if it or a task inside it is a deadlock victim.
 
         The function must release its own locks, preferably with `with` blocks, because another task may
@@ -314,7 +307,7 @@ class Client:
 
     def watch(
         self, prefix: str = "", *, cursor: str = "", cancel: Cancel | None = None
-    ) -> Generator[LockEvent, None, None]:
+    ) -> Generator[LockEvent]:
         """Yield events for the locks at and below `prefix` until closed or cancelled.
 
         The first event is `PROGRESS`, and every later change is delivered. Pass a
@@ -384,7 +377,7 @@ class Client:
             self._core.config.logger.warning("failed to close the client", exc_info=True)
 
 
-def _iterate(pages: reads.Paginator[T]) -> Iterator[T]:
+def _iterate[T](pages: reads.Paginator[T]) -> Iterator[T]:
     while True:
         try:
             yield run_blocking(pages.next(_strategy))

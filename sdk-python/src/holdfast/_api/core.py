@@ -1,7 +1,5 @@
 """The client lifecycle: starting the engine, opening sessions, forking and closing."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
@@ -11,7 +9,7 @@ import time
 import warnings
 import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from .._errors import InvalidArgumentError, Reason, closed_error, error
 from .._runtime.engine import (
@@ -43,7 +41,6 @@ MIN_CLOSE_CALL_TIMEOUT = 5.0  # seconds
 MASTER_CHECK_INTERVAL = 1.0  # seconds
 REFUSAL_CHECK_INTERVAL = 0.05  # seconds between checks for a refusal, once a wait limit has expired
 
-T = TypeVar("T")
 _UNTRACKED = contextlib.nullcontext()
 _HandlesByRunner = weakref.WeakKeyDictionary[object, dict[HandleState, Owner]]
 
@@ -189,7 +186,7 @@ class Core:
 
     # Calls.
 
-    async def run_job(
+    async def run_job[T](
         self,
         strategy: WaitStrategy,
         description: str,

@@ -1,13 +1,10 @@
 """Declared claims, with which the server avoids deadlocks between jobs (HF-11.28)."""
 
-from __future__ import annotations
-
 import secrets
 import weakref
 from contextvars import ContextVar
 from dataclasses import dataclass
-
-from typing_extensions import Self
+from typing import Self
 
 from .._gen.holdfast.v1 import lock_pb
 from .._protoconv import claims_to_proto

@@ -1,7 +1,5 @@
 """The checks and lock names of the decorators that hold a lock during a call (HF-11.36)."""
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import functools

@@ -1,8 +1,5 @@
 """Detached grants, which have an implicit session and are not renewed automatically."""
 
-from __future__ import annotations
-
-import asyncio
 import contextlib
 import random
 import re
@@ -224,7 +221,7 @@ async def _release(router: Router, request: lock_pb.ReleaseRequest, timeout: flo
         if rpc.may_have_removed_target(e):
             return 0
         raise
-    except asyncio.TimeoutError:
+    except TimeoutError:
         description = f"release grant {request.grant_id}: timed out waiting for a response"
         raise error(rpc.give_up(), description, cause=router.last_error) from None
     return int(response.depth)

@@ -1,12 +1,8 @@
 """Leader election on top of an exclusive lock."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator
 from dataclasses import dataclass, field, replace
-from typing import Any, TypeVar, cast
-
-from typing_extensions import Unpack
+from typing import Any, Unpack, cast
 
 from .._errors import (
     HoldfastError,
@@ -35,8 +31,6 @@ from .scope import Owner
 from .terms import TermEnded, repeat_terms
 from .workers import AsyncWorker, BlockingWorker, Worker, cancelled_by, run_block
 
-H = TypeVar("H", bound=HandleBase)
-T = TypeVar("T")
 _blocking, _awaiting = BlockingWait(), AsyncWait()
 _VACANCY = Leader("", 0, 0, vacant=True)
 
@@ -123,7 +117,7 @@ class _Candidate:
         self._campaigns.add(campaign)
         return campaign, replace(opts, metadata=value, background=True)
 
-    async def _campaign(
+    async def _campaign[H: HandleBase](
         self,
         strategy: WaitStrategy,
         campaign: _Campaign,
@@ -236,7 +230,7 @@ class Election(_Candidate):
         campaign, opts = self._begin(value, options)
         return run_blocking(self._campaign(_blocking, campaign, opts, Handle, call_site()))
 
-    def lead(
+    def lead[T](
         self, value: str, fn: Callable[[Handle, Cancel], T], **options: Unpack[CampaignOptions]
     ) -> T:
         """Campaign with `value`, and call `fn(handle, stop)` on this thread for each term.
@@ -273,7 +267,7 @@ class Election(_Candidate):
         """Return the values of the first 1,000 waiting candidates, in queue order."""
         return run_blocking(self._candidates(_blocking, stale))
 
-    def observe(self, *, cancel: Cancel | None = None) -> Generator[Leader, None, None]:
+    def observe(self, *, cancel: Cancel | None = None) -> Generator[Leader]:
         """Yield the current leader, and then each new leader or value, until closed or cancelled.
 
         If a leader that was yielded leaves without a successor, the next item is `vacant`.
@@ -308,7 +302,7 @@ class AsyncElection(_Candidate):
         campaign, opts = self._begin(value, options)
         return self._campaign(_awaiting, campaign, opts, AsyncHandle, call_site())
 
-    async def lead(
+    async def lead[T](
         self,
         value: str,
         fn: Callable[[AsyncHandle], Awaitable[T]],
@@ -349,7 +343,7 @@ class AsyncElection(_Candidate):
         """Return the values of the first 1,000 waiting candidates, in queue order."""
         return await self._candidates(_awaiting, stale)
 
-    async def observe(self, *, cancel: Cancel | None = None) -> AsyncGenerator[Leader, None]:
+    async def observe(self, *, cancel: Cancel | None = None) -> AsyncGenerator[Leader]:
         """Yield the current leader, and then each new leader or value, until closed or cancelled.
 
         If a leader that was yielded leaves without a successor, the next item is `vacant`.

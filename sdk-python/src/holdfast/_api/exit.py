@@ -8,8 +8,6 @@ A process that `multiprocessing` has forked ends with `os._exit`, which skips th
 the finalizers of `multiprocessing.util` instead, which can be before it waits for its threads.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import os

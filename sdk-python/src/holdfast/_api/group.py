@@ -1,7 +1,5 @@
 """Partition groups: members that divide a fixed number of partitions among themselves."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from .._errors import HoldfastError, InvalidArgumentError, Reason, closed_error

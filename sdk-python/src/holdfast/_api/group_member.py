@@ -5,8 +5,6 @@ task, which acquires the lock, calls the function and releases the lock. It repo
 `_post`. Stopping does not depend on the caller, which may be in a read or in a signal handler.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import random

@@ -1,7 +1,5 @@
 """Handle operations (check, release, renew, convert), shared by the blocking and asyncio APIs."""
 
-from __future__ import annotations
-
 from .._errors import (
     HoldfastError,
     LostError,

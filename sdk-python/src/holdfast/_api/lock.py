@@ -1,17 +1,13 @@
 """Locks and handles of the blocking API."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import threading
 import time
 from dataclasses import replace
 from types import TracebackType
-from typing import Any, Literal, overload
+from typing import Any, Literal, Self, Unpack, overload
 from weakref import WeakKeyDictionary
-
-from typing_extensions import Self, Unpack
 
 from .._errors import BusyError, DeadlockVictimError, UnavailableError, reached_wait_limit
 from .._runtime.engine import BlockingWait, run_blocking
@@ -235,7 +231,7 @@ class Lock(Modes, Acquirable):
     `with lock as handle:` holds it for the duration of a block. It never enters a lock that the caller
     holds; `RLock` does (HF-11.5). Threads and tasks can share one lock object.
 
-    On Python 3.11 and later, a `KeyboardInterrupt` at the very end of the block can skip `__exit__`,
+    A `KeyboardInterrupt` at the very end of the block can skip `__exit__`,
     leaving the lock held. `Client.locked` is not affected.
     """
 

@@ -1,7 +1,5 @@
 """The default session metadata (HF-11.19)."""
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

@@ -1,14 +1,12 @@
 """Parsed client and acquire options, and the `Cancel` token."""
 
-from __future__ import annotations
-
 import logging
 import ssl
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from numbers import Real
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 from .._errors import InvalidArgumentError
 from .._runtime.clock import Clock, system_clock
@@ -25,7 +23,7 @@ MIN_RECOMMENDED_TTL = 5.0  # seconds; a session with a shorter TTL may expire du
 DEFAULT_CALL_TIMEOUT = 10.0
 DEFAULT_CLOSE_TIMEOUT = 10.0
 
-Seconds: TypeAlias = float | timedelta
+type Seconds = float | timedelta
 _DURATIONS = {
     "wait",
     "lease",

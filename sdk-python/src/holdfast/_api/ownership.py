@@ -9,8 +9,6 @@ A request that conflicts with an enclosing grant fails with SELF_DEADLOCK. An ea
 been handed to another task, so it is listed as enclosing only where it cannot conflict ("edge").
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Sequence
 

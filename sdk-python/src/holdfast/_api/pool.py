@@ -1,12 +1,8 @@
 """Pools: any free item of a list, which is the slot of a numbered permit (HF-27.10)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Set
 from dataclasses import replace
-from typing import Any, Generic, TypeVar
-
-from typing_extensions import Unpack
+from typing import Any, Unpack
 
 from .._errors import BusyError, InvalidArgumentError, Reason, error
 from .._session.state import HandleState
@@ -16,11 +12,8 @@ from .core import Core
 from .lock import Acquirable, Handle
 from .options import Options
 
-T = TypeVar("T")
-H = TypeVar("H", bound=HandleBase)
 
-
-class _PoolBase(LockBase, Generic[T]):
+class _PoolBase[T](LockBase):
     _permits: LockBase  # acquires the claims
 
     def __init__(self, core: Core, name: str, items: Iterable[T], defaults: Options) -> None:
@@ -47,7 +40,7 @@ class _PoolBase(LockBase, Generic[T]):
         """The items. Slot i of the semaphore stands for item i."""
         return self._items
 
-    def _assign(self, handle: H) -> tuple[T, H]:
+    def _assign[H: HandleBase](self, handle: H) -> tuple[T, H]:
         """Return the item of a new handle, and prefer it from now on."""
         (claim,), slot = self._claims, handle.slots[0]
         if slot >= len(self._items):
@@ -60,7 +53,7 @@ class _PoolBase(LockBase, Generic[T]):
         return self._items[slot], handle
 
 
-class Pool(_PoolBase[T]):
+class Pool[T](_PoolBase[T]):
     """A list of items, each of which has one holder at a time. Safe for concurrent use.
 
     `with pool as (item, handle):` holds any free item for the duration of a block. The pool prefers
@@ -103,7 +96,7 @@ class Pool(_PoolBase[T]):
             self._permits._blocks.finish_exit(exc_info)
 
 
-class AsyncPool(_PoolBase[T]):
+class AsyncPool[T](_PoolBase[T]):
     """A list of items, each of which has one holder at a time. Safe for concurrent use.
 
     `async with pool as (item, handle):` holds any free item for the duration of a block. The pool

@@ -1,14 +1,12 @@
 """Read-only calls: lock lookups, paginated listings, watches and wait explanations."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from .._errors import HoldfastError, Reason, closed_error, error, retryable
 from .._gen.holdfast.v1 import lock_pb, session_pb
@@ -27,7 +25,6 @@ from .._types import Explanation, LockEvent, LockInfo, SessionInfo
 from .core import Core
 from .options import Cancel
 
-T = TypeVar("T")
 MAX_BUFFERED_EVENTS = 1024  # unread events at which a watch applies backpressure
 
 
@@ -61,7 +58,7 @@ class EndOfStream(Exception):
     """Ends an iteration. Coroutines cannot raise `StopIteration`."""
 
 
-class Paginator(Generic[T]):
+class Paginator[T]:
     """Iterates over a listing, fetching pages lazily."""
 
     def __init__(self, fetch: Callable[[str], Any]) -> None:

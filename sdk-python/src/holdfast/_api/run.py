@@ -1,12 +1,8 @@
 """`run`: calls a function, and retries it after a deadlock (HF-11.7)."""
 
-from __future__ import annotations
-
-import builtins
 import weakref
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
-from typing import Any, TypeVar
 
 from .._errors import DeadlockVictimError, LostError, LostReason
 from .._names import overlap
@@ -17,8 +13,6 @@ from .core import Core
 from .ownership import MAX_LISTED, earlier_handles, enclosing_handles
 from .scope import current_caller
 
-T = TypeVar("T")
-_ExceptionGroup: Any = getattr(builtins, "ExceptionGroup", ())  # Python 3.11
 _runs: ContextVar[tuple[Run, ...]] = ContextVar("holdfast.runs", default=())
 
 
@@ -69,7 +63,7 @@ def current_run(core: Core) -> Run | None:
     return runs[-1] if runs else None
 
 
-async def run(core: Core, strategy: WaitStrategy, fn: Callable[[], Awaitable[T]]) -> T:
+async def run[T](core: Core, strategy: WaitStrategy, fn: Callable[[], Awaitable[T]]) -> T:
     core.check_fork()
     caller, outer = current_caller(), current_run(core)
     parents = enclosing_handles(core)
@@ -102,9 +96,9 @@ async def run(core: Core, strategy: WaitStrategy, fn: Callable[[], Awaitable[T]]
         await strategy.wait(timeout=backoff(failures))
 
 
-def _should_retry(e: Any, attempt: Run, parents: list[HandleState]) -> bool:
+def _should_retry(e: BaseException, attempt: Run, parents: list[HandleState]) -> bool:
     """Report whether an error is a deadlock that releasing the attempt's locks has resolved."""
-    if isinstance(e, _ExceptionGroup):
+    if isinstance(e, ExceptionGroup):
         return all(_should_retry(inner, attempt, parents) for inner in e.exceptions)
     if any(state.loss.is_set() for state in parents):
         return False

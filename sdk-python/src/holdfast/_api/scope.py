@@ -9,8 +9,6 @@ A context variable holds the open blocks as an immutable tuple, so a task sees o
 were open when its context was copied.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import weakref

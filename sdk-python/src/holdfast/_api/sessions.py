@@ -1,7 +1,5 @@
 """Opening and closing the sessions of a client. This code runs on the engine."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import threading
@@ -121,7 +119,7 @@ class Shutdown:
             for session in list(self._sessions):
                 if session.abandon_job is not None:
                     await _wait_for_job(session.abandon_job)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise error(
                 Reason.UNAVAILABLE,
                 "close: timed out; the locks will be released when the session expires",

@@ -1,7 +1,5 @@
 """OpenTelemetry spans and metrics. They are no-ops without the API package or a provider."""
 
-from __future__ import annotations
-
 import functools
 import time
 from typing import TYPE_CHECKING, Any

@@ -1,10 +1,7 @@
 """Acquires a lock again after each term: the loop behind `Election.lead` and `Group.run`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from .._errors import BusyError, HoldfastError, InvalidArgumentError, Reason, error
 from .._runtime.engine import WaitStrategy
@@ -16,7 +13,6 @@ from .core import Core
 from .options import Options
 from .scope import Owner
 
-T = TypeVar("T")
 _FINAL_REASONS = {
     Reason.PERMITS_MISMATCH,
     Reason.LOCK_ORDER_VIOLATED,
@@ -38,7 +34,7 @@ def is_final(e: HoldfastError) -> bool:
     return isinstance(e, (InvalidArgumentError, BusyError)) or e.reason in _FINAL_REASONS
 
 
-async def repeat_terms(
+async def repeat_terms[T](
     core: Core,
     strategy: WaitStrategy,
     claim: Claim,

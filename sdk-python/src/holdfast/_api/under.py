@@ -1,9 +1,7 @@
 """`under`: runs a block under a grant that another process acquired."""
 
-from __future__ import annotations
-
 import functools
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 from .._errors import HoldfastError, LostError, closed_error
 from .._protoconv import lost_reason_from_name
@@ -20,7 +18,6 @@ from .lock import HandleSignals
 from .ownership import enclosing_handles
 from .scope import Owner
 
-G = TypeVar("G", bound=HandleBase)
 _blocking, _awaiting = BlockingWait(), AsyncWait()
 
 
@@ -40,7 +37,7 @@ class AsyncBorrowedGrant(AsyncHandleSignals):
     """
 
 
-class _UnderBase(Generic[G]):
+class _UnderBase[G: HandleBase]:
     def __init__(self, core: Core, ref: str) -> None:
         self._core, self._ref = core, ref
         self._grant_id, self._session_id = parse_ref(ref)

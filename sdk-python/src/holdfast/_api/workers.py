@@ -1,13 +1,11 @@
 """Runs the application's function under a lock until it is told to stop, on a thread or in a task."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from .._errors import Reason, error
 from .._runtime.engine import AsyncWait, BlockingWait, Latch, WaitStrategy, run_blocking
@@ -20,7 +18,6 @@ from .lock import Handle
 from .options import Cancel
 from .scope import Owner
 
-T = TypeVar("T")
 _tasks: set[asyncio.Task[None]] = set()  # An event loop references its tasks only weakly.
 
 
@@ -132,7 +129,7 @@ def cancelled_by(*latches: Latch | None) -> Iterator[Cancel]:
             latch.remove(token.cancel)
 
 
-async def run_block(
+async def run_block[T](
     core: Core,
     worker: Worker,
     state: HandleState,

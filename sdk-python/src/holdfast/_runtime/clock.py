@@ -1,7 +1,5 @@
 """The clock for local deadlines, which must advance while the machine is suspended (HF-11.2)."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -6,8 +6,6 @@ delay them. The API layer is written once, as coroutines that wait only through 
 can run the same coroutine without an event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars
@@ -18,7 +16,7 @@ import threading
 import weakref
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from .._errors import HoldfastError, closed_error, copy_error
 from .threads import (
@@ -29,8 +27,6 @@ from .threads import (
     new_waiter,
     start_thread,
 )
-
-T = TypeVar("T")
 
 MAX_CALLBACKS_PER_TICK = 16  # see PacedQueue (HF-11.12)
 
@@ -187,7 +183,7 @@ class AsyncWait:
         return False
 
 
-def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
+def run_blocking[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine that waits only through `BlockingWait`, and return its result."""
     try:
         coroutine.send(None)
@@ -198,14 +194,10 @@ def run_blocking(coroutine: Coroutine[Any, Any, T]) -> T:
     raise RuntimeError("holdfast: a blocking call tried to suspend")
 
 
-async def with_timeout(
+async def with_timeout[T](
     coroutine: Awaitable[T], timeout: float | None, *aborts: asyncio.Future[Any]
 ) -> T:
-    """Await a coroutine. Raises `asyncio.TimeoutError` on timeout or when any of `aborts` is done.
-
-    This replaces `asyncio.wait_for`, which before Python 3.12 swallows a cancellation that
-    coincides with the result.
-    """
+    """Await a coroutine. Raises `TimeoutError` on timeout or when any of `aborts` is done."""
     task = asyncio.ensure_future(coroutine)
     try:
         await asyncio.wait({task, *aborts}, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -215,7 +207,7 @@ async def with_timeout(
     if not task.done():
         await _cancel_and_wait(task)
         if task.cancelled():
-            raise asyncio.TimeoutError
+            raise TimeoutError
     return task.result()
 
 
@@ -237,7 +229,7 @@ async def _cancel_and_wait(task: asyncio.Future[Any]) -> None:
         raise cancelled
 
 
-class Job(Generic[T]):
+class Job[T]:
     """A thread-safe future for a coroutine that runs on the engine."""
 
     def __init__(self, engine: Engine, coroutine: Coroutine[Any, Any, T]) -> None:
@@ -350,14 +342,14 @@ class Engine:
             return False
         return True
 
-    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+    def spawn[T](self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
         """Start a task. Must be called on the engine thread."""
         task = self.loop.create_task(coroutine)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def job(self, coroutine: Coroutine[Any, Any, T]) -> Job[T]:
+    def job[T](self, coroutine: Coroutine[Any, Any, T]) -> Job[T]:
         """Start a coroutine on the engine. May be called from any thread."""
         return Job(self, coroutine)
 

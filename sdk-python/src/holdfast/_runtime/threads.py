@@ -6,8 +6,6 @@ gevent may patch the standard library before or after this module is imported (`
 so every function looks for it when it is called.
 """
 
-from __future__ import annotations
-
 import _thread
 import contextlib
 import contextvars

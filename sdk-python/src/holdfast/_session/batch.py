@@ -13,8 +13,6 @@ Retries keep their request ID, so the server executes `a` at most once (HF-7.1).
 The session lock guards all state. The engine sends the batches, except those of `direct.py`.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict
 from typing import Protocol

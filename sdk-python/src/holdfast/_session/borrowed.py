@@ -5,8 +5,6 @@ inheritance, closing and forks are those of the client's own grants. There is no
 only a renewal reveals a revocation or a release.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -98,7 +96,7 @@ class BorrowedSession(Session):
         try:
             # The limit keeps the call's own backoff short compared with the remaining time.
             response, timing = await with_timeout(self._renew(), self._remaining() / 2)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             return False
         except HoldfastError as e:
             self.keepalive.last_error = e

@@ -4,8 +4,6 @@
 the other components that it calls.
 """
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from collections.abc import Coroutine

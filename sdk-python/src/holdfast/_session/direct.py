@@ -12,8 +12,6 @@ The caller uses the connection only under the session lock and never blocks on i
 can adopt a batch at any time. It does so unasked if the caller is stuck, as in a signal handler.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Protocol
 

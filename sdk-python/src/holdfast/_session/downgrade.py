@@ -10,8 +10,6 @@ A's re-entry is released and its acquire is retried. The same applies when a nam
 abandoned upgrade is rolled back.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Protocol
 

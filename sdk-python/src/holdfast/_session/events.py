@@ -11,8 +11,6 @@ The listener resends B under its request ID, which returns its current outcome, 
 is still held. While no stream can be opened, it resends queued requests after each attempt.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math
@@ -89,7 +87,7 @@ class EventListener:
             unanswered = 0 if received or _is_answer(failure) else unanswered + 1
             await asyncio.sleep(retry_delay(failures, failure))
             if unanswered >= MAX_IDLE_STREAM_DIALS and self._is_idle():
-                with contextlib.suppress(asyncio.TimeoutError):  # Only a response can add a waiter.
+                with contextlib.suppress(TimeoutError):  # Only a response can add a waiter.
                     await with_timeout(self._responded.wait(), MAX_IDLE_STREAM_PAUSE)
             if not received:  # A proxy may block streams but allow unary calls.
                 self._poll_waits()

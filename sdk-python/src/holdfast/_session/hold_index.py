@@ -3,11 +3,9 @@
 A single owner may hold 100,000 grants, so neither re-entry nor expiry can afford a full scan.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from .._types import Claim
 
@@ -20,10 +18,7 @@ class Indexable(Protocol):
     def deadline_ms(self) -> int: ...
 
 
-H = TypeVar("H", bound=Indexable)
-
-
-class NameIndex(Generic[H]):
+class NameIndex[H: Indexable]:
     """The holds of one owner, indexed by lock name."""
 
     def __init__(self) -> None:
@@ -53,7 +48,7 @@ class NameIndex(Generic[H]):
         return list(min((self._by_name.get(claim.name, ()) for claim in claims), key=len))
 
 
-class DeadlineHeap(Generic[H]):
+class DeadlineHeap[H: Indexable]:
     """A min-heap of the holds that have a lease or max-hold deadline, with lazy deletion."""
 
     def __init__(self) -> None:

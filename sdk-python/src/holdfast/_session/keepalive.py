@@ -1,7 +1,5 @@
 """Background renewal of a session (HF-11.1)."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from typing import Any, Protocol

@@ -6,8 +6,6 @@ grant would last as long as the session. The reaper reads the lock and releases 
 grants.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Protocol
 

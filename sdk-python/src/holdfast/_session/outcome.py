@@ -1,7 +1,5 @@
 """Applies results from responses and events to a session's operations and holds."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
 from .._errors import HoldfastError, Reason, error, unsupported_error

@@ -1,7 +1,5 @@
 """Builds the operations that the batcher sends."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Classifies the operations of a failed batch, and cleans up their errors."""
 
-from __future__ import annotations
-
 from .._errors import HoldfastError
 from .downgrade import is_upgrade
 from .state import Op, OpKind

@@ -12,8 +12,6 @@ example:
 The factor allows for 1% of clock drift. The margin is two round trips, but at least 50 ms.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading
@@ -308,7 +306,7 @@ class Session:
     async def _abandon(self) -> None:
         try:
             await with_timeout(self.close_at_server(abandon=True), CLOSE_TIMEOUT)
-        except (HoldfastError, asyncio.TimeoutError) as e:  # The session will expire instead.
+        except (TimeoutError, HoldfastError) as e:  # The session will expire instead.
             self._log.info("failed to abandon session %d: %s", self.id, e)
 
     def end(self, cause: HoldfastError, reason: LostReason, detail: str) -> None:

@@ -1,7 +1,5 @@
 """Warns about acquires that wait for a handle of their own client, thread or task (HF-11.5)."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import logging

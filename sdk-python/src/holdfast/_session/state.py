@@ -12,8 +12,6 @@ The session lock guards all of this state. A `KeyboardInterrupt` can arrive betw
 so the methods that end a handle or a hold are safe to repeat.
 """
 
-from __future__ import annotations
-
 import enum
 import threading
 from collections import deque

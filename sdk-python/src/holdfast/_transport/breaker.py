@@ -5,8 +5,6 @@ allow/report API, admits one attempt at a time while half-open, and ignores atte
 before the last state change.
 """
 
-from __future__ import annotations
-
 import contextlib
 import enum
 from collections.abc import Callable

@@ -1,10 +1,8 @@
 """The types that describe a call, and the policies of common calls (HF-11.7)."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from .._gen.holdfast.v1.types_pb import ClusterRef
 from .endpoint import Stubs
@@ -22,8 +20,7 @@ class Response(Protocol):
     cluster: ClusterRef | None
 
 
-T = TypeVar("T", bound=Response)
-Call = Callable[[Stubs], Awaitable[T]]
+type Call[T: Response] = Callable[[Stubs], Awaitable[T]]
 
 
 @dataclass(frozen=True)

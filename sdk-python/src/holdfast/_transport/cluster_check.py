@@ -1,7 +1,5 @@
 """Checks that all endpoints belong to one cluster (HF-11.13)."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
@@ -54,7 +52,7 @@ class ClusterCheck:
         async def check(base: str) -> None:
             try:
                 endpoints = await with_timeout(transport.endpoints.resolve(base), ATTEMPT_TIMEOUT)
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 return
             if len(endpoints) > 1 or len(self._bases) > 1:
                 await asyncio.gather(*map(record, endpoints))

@@ -1,7 +1,5 @@
 """Tracks whether a call that changes state may have taken effect (HF-11.7)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextvars import ContextVar

@@ -1,11 +1,9 @@
 """The client side of the Connect protocol, for unary calls and server streams in binary encoding."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import AsyncGenerator, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from protobuf import Message
 
@@ -34,10 +32,10 @@ _BY_STATUS = {
     **dict.fromkeys((429, 502, 503, 504), "unavailable"),
 }
 
-M = TypeVar("M", bound=Message[Any])
 
-
-async def unary(pool: ConnectionPool, path: str, body: bytes, output: type[M]) -> M:
+async def unary[M: Message[Any]](
+    pool: ConnectionPool, path: str, body: bytes, output: type[M]
+) -> M:
     connection = await pool.checkout()
     try:
         _send(pool, connection, path, UNARY_HEADERS, body)
@@ -46,20 +44,20 @@ async def unary(pool: ConnectionPool, path: str, body: bytes, output: type[M]) -
         pool.checkin(connection)
 
 
-async def unary_result(connection: Connection, output: type[M]) -> M:
+async def unary_result[M: Message[Any]](connection: Connection, output: type[M]) -> M:
     await _receive_all(connection)
     return decode_unary(connection.response, output)
 
 
-def decode_unary(response: Response, output: type[M]) -> M:
+def decode_unary[M: Message[Any]](response: Response, output: type[M]) -> M:
     """Return the message of a complete response, or raise `ConnectError`."""
     _check(response, _UNARY_TYPE)
     return _decode(response.body, output)
 
 
-async def stream(
+async def stream[M: Message[Any]](
     pool: ConnectionPool, path: str, body: bytes, output: type[M]
-) -> AsyncGenerator[M, None]:
+) -> AsyncGenerator[M]:
     """Yield the messages of a stream. It reads only on demand, so TCP applies backpressure."""
     connection = await pool.checkout()
     response = connection.response
@@ -130,7 +128,7 @@ def _check(response: Response, expected: str) -> None:
         raise ConnectError("internal", "the response is compressed, which was not requested")
 
 
-def _decode(data: bytearray, output: type[M]) -> M:
+def _decode[M: Message[Any]](data: bytearray, output: type[M]) -> M:
     try:
         message: M = output.from_binary(bytes(data))
     except ValueError as e:
@@ -150,7 +148,7 @@ def _error(fields: Mapping[str, Any], status: int) -> ConnectError:
     """Convert the JSON form of an error. A proxy may send other JSON, with other members."""
     try:
         details = {d["type"]: base64.b64decode(d["value"] + "==") for d in fields["details"]}
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         details = {}
     code = str(fields.get("code") or _BY_STATUS.get(status, "unknown"))
     return ConnectError(code, str(fields.get("message") or f"HTTP status {status}"), details)

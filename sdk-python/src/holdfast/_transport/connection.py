@@ -4,8 +4,6 @@ It is not an asyncio transport, which would tie it to the engine's thread. It is
 event loop only while a coroutine waits for it, so any one thread at a time can `send` and `read`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """A client's token and TLS settings, and their refresh after a rejection (HF-11.14 to HF-11.16)."""
 
-from __future__ import annotations
-
 import codecs
 import contextlib
 import ipaddress
@@ -12,7 +10,6 @@ import ssl
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from typing import TypeVar
 from urllib.parse import urlsplit
 
 from .._errors import HoldfastError, InvalidArgumentError, Reason
@@ -24,8 +21,6 @@ MIN_BLOCKED_TIME = 1.0  # seconds after which a blocking call is taken to have b
 
 # Matches an admin token, an API token, a JWT or a PEM-encoded private key.
 _SECRET = re.compile(r"hf[at]_[0-9a-f_]{64}|eyJ[\w-]+\.eyJ|PRIVATE KEY-----")
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -114,7 +109,7 @@ class Credentials:
             )
         return self.cached(reload=rejected is not None)
 
-    async def call(
+    async def call[T](
         self,
         send: Callable[[], Awaitable[T]],
         timeout: float = MAX_TOKEN_WAIT,

@@ -5,8 +5,6 @@ offers a route only while another success would change nothing, and the caller a
 with the same cluster, epoch, term and leader. The engine resumes any other call as a normal attempt.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .._gen.holdfast.v1.lock_pb import ExecuteRequest, ExecuteResponse

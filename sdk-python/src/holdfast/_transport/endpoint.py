@@ -1,7 +1,5 @@
 """The connections and health state of one endpoint."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import re

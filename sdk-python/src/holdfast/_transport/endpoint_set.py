@@ -11,8 +11,6 @@ An address that leaves the name is *retired* if it still responds and none of th
 Calls move to the new addresses, but can return, so a wrong answer cannot cut off a working client.
 """
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import math

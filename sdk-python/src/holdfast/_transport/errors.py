@@ -1,8 +1,5 @@
 """Translates the failures of calls into SDK errors (HF-11.10)."""
 
-from __future__ import annotations
-
-import asyncio
 import errno
 from collections.abc import Mapping
 
@@ -40,7 +37,7 @@ def translate_error(e: BaseException) -> HoldfastError:
     """Return the SDK error for a failed call. The server's error detail overrides the code."""
     if isinstance(e, HoldfastError):
         return e
-    if isinstance(e, asyncio.TimeoutError):
+    if isinstance(e, TimeoutError):
         timeout = _network_error("timed out waiting for a response", None)
         timeout._timed_out = True
         return timeout
@@ -77,5 +74,5 @@ def may_be_proxy_error(e: HoldfastError) -> bool:
 def _network_error(message: str, cause: BaseException | None) -> HoldfastError:
     err = error(Reason.UNAVAILABLE, message, cause=cause)
     err._unreachable = True
-    err._timed_out = isinstance(cause, asyncio.TimeoutError)
+    err._timed_out = isinstance(cause, TimeoutError)
     return err

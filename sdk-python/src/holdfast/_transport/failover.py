@@ -11,8 +11,6 @@ call, because only a silent leader causes an election. For example:
     850 ms    the witness reports a new leader, and the batch is aborted at once
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import weakref

@@ -4,8 +4,6 @@ Native HTTP engines use process-wide threads. A forked child does not inherit th
 would hang. This pool belongs to one client, and a child simply creates a new one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl
@@ -67,7 +65,7 @@ class ConnectionPool:
             return connection
         try:
             return await with_timeout(self._connect(), CONNECT_TIMEOUT)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise ConnectionError(f"timed out connecting to {self._authority}") from None
 
     def borrow(self, tls: ssl.SSLContext | None) -> Connection | None:

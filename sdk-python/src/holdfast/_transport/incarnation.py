@@ -1,7 +1,5 @@
 """Tracks the client's cluster and the highest epoch that it has seen there (HF-11.20)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from .._errors import Reason, error

@@ -3,8 +3,6 @@
 Only the engine thread uses this module.
 """
 
-from __future__ import annotations
-
 import asyncio
 import enum
 from collections import OrderedDict

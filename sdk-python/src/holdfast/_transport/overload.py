@@ -1,7 +1,5 @@
 """Pauses and the retry budget, which relieve an overloaded cluster."""
 
-from __future__ import annotations
-
 import math
 import time
 

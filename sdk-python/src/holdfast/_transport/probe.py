@@ -5,8 +5,6 @@ not if the caller cancels first or the call is expected to take long. Only the e
 this module.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator

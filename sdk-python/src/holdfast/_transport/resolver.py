@@ -1,7 +1,5 @@
 """Keeps the addresses of a host name up to date in the background (HF-11.39)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress
@@ -89,7 +87,7 @@ class Resolver:
         # may still be using the client.
         try:
             start_thread(f"resolve {self._host}", look_up)
-        except RuntimeError as e:  # Python 3.12 starts no threads during interpreter exit
+        except RuntimeError as e:  # Python starts no threads during interpreter exit
             if self._resolved:
                 loop.call_soon(self._finish, done, e)
             else:

@@ -1,7 +1,5 @@
 """Exponential backoff with full jitter, from 50 ms to 2 s (HF-11.7)."""
 
-from __future__ import annotations
-
 import random
 
 from .._errors import HoldfastError

@@ -1,14 +1,12 @@
 """Follows a namespace from cluster to cluster (HF-11.30)."""
 
-from __future__ import annotations
-
 import asyncio
 
 from .._errors import HoldfastError, Reason, error, retryable
 from .._gen.holdfast.v1.errors_pb import NamespaceHome
 from .._gen.holdfast.v1.lock_pb import GetLockRequest
 from .._gen.holdfast.v1.types_pb import ClusterRef
-from .call import READ, Call, CallPolicy, T, Timing
+from .call import READ, Call, CallPolicy, Response, Timing
 from .endpoint import Stubs, parse_endpoint
 from .errors import may_be_proxy_error
 from .transport import Transport
@@ -36,7 +34,9 @@ class Router:
     def last_error(self) -> HoldfastError | None:
         return self.current.last_error
 
-    async def call_with_retry(self, policy: CallPolicy, call: Call[T]) -> tuple[T, Timing]:
+    async def call_with_retry[T: Response](
+        self, policy: CallPolicy, call: Call[T]
+    ) -> tuple[T, Timing]:
         """Like `Transport.call_with_retry`, at the home unless the policy says otherwise."""
         return await self.seed.call_with_retry(policy, call, self if policy.namespaced else None)
 

@@ -1,9 +1,7 @@
 """The RPC methods that the SDK calls."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from protobuf import Message
 
@@ -11,9 +9,6 @@ from .._gen.holdfast.v1 import admin_pb, cluster_pb, lock_pb, session_pb
 from .._protoconv import encode_request
 from . import connect
 from .http import ConnectionPool
-
-Req = TypeVar("Req", bound=Message[Any])
-Res = TypeVar("Res", bound=Message[Any])
 
 
 class ServiceClient:
@@ -25,14 +20,14 @@ def path_of(service: str, method: str) -> str:
     return f"/holdfast.v1.{service}/{method}"
 
 
-def _unary(
+def _unary[Req: Message[Any], Res: Message[Any]](
     service: str, name: str, request: type[Req], response: type[Res]
 ) -> Callable[[ServiceClient, Req], Awaitable[Res]]:
     path = path_of(service, name)
     return lambda client, r: connect.unary(client.pool, path, encode_request(r), response)
 
 
-def _stream(
+def _stream[Req: Message[Any], Res: Message[Any]](
     service: str, name: str, request: type[Req], response: type[Res]
 ) -> Callable[[ServiceClient, Req], AsyncIterator[Res]]:
     path = path_of(service, name)

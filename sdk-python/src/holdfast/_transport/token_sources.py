@@ -1,7 +1,5 @@
 """Caches for tokens and other credentials that come from files or a callback (HF-11.14)."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import inspect
@@ -12,7 +10,6 @@ import time
 from collections.abc import Awaitable, Callable
 from datetime import datetime
 from pathlib import Path
-from typing import Generic, TypeAlias, TypeVar
 
 from .._errors import Reason, error
 from .._runtime.engine import AsyncWait, Latch, with_timeout
@@ -26,10 +23,9 @@ DEFAULT_REFRESH_AFTER = 60.0  # for a token without an expiry
 FAILURE_REFRESH_AFTER = 1.0
 MIN_TOKEN_LIFETIME = 1.0  # the local clock may be ahead of the issuer's
 
-T = TypeVar("T")
-FilePath: TypeAlias = str | os.PathLike[str]
-TokenResult: TypeAlias = str | tuple[str, datetime | float | None]
-TokenCallback: TypeAlias = Callable[[], TokenResult | Awaitable[TokenResult]]
+type FilePath = str | os.PathLike[str]
+type TokenResult = str | tuple[str, datetime | float | None]
+type TokenCallback = Callable[[], TokenResult | Awaitable[TokenResult]]
 
 
 def parse_token(text: object) -> str:
@@ -43,7 +39,7 @@ def parse_token(text: object) -> str:
     return token
 
 
-class WatchedFiles(Generic[T]):
+class WatchedFiles[T]:
     """The last valid value parsed from files.
 
     It compares contents, because modification times are unreliable when symbolic links are swapped.

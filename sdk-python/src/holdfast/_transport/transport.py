@@ -4,8 +4,6 @@ Calls go to the leader if it is known. Otherwise they rotate through the endpoin
 with an open circuit breaker.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
@@ -20,7 +18,7 @@ from .._runtime.clock import Clock
 from .._runtime.engine import with_timeout
 from .adaptive_timeout import AdaptiveTimeout
 from .breaker import Attempt, Verdict, classify
-from .call import ATTEMPT_TIMEOUT, MAX_ATTEMPT_TIMEOUT, PROBE, Call, CallPolicy, T, Timing
+from .call import ATTEMPT_TIMEOUT, MAX_ATTEMPT_TIMEOUT, PROBE, Call, CallPolicy, Response, Timing
 from .credentials import Credentials
 from .direct import ROUTE_LIFETIME, DirectCall, Route
 from .endpoint import Endpoint, Stubs, parse_endpoint
@@ -260,7 +258,7 @@ class Transport:
         offered = calm and self._pick(bypass_breaker=True, sticky=False)[0] is endpoint
         self._direct_route = Route(endpoint, ref, self._clock()) if offered else None
 
-    async def call_once(
+    async def call_once[T: Response](
         self, policy: CallPolicy, call: Call[T], begun: DirectCall | None = None
     ) -> tuple[T, Timing]:
         """Make one attempt on the preferred endpoint, following redirects and new credentials.
@@ -274,13 +272,13 @@ class Transport:
             begun.credential if begun else None,
         )
 
-    async def attempt(
+    async def attempt[T: Response](
         self, endpoint: Endpoint, policy: CallPolicy, call: Call[T]
     ) -> tuple[T, Timing]:
         """Make one attempt on a specific endpoint, regardless of its breaker."""
         return await self.credentials.call(lambda: self._attempt(endpoint, policy, call))
 
-    async def _route(
+    async def _route[T: Response](
         self, policy: CallPolicy, call: Call[T], begun: DirectCall | None
     ) -> tuple[T, Timing]:
         redirects = refusals = 0
@@ -323,7 +321,7 @@ class Transport:
                 if attempt is not None:
                     endpoint.breaker.report(attempt, classify(failure))
 
-    async def _attempt(
+    async def _attempt[T: Response](
         self, endpoint: Endpoint, policy: CallPolicy, call: Call[T], *aborts: asyncio.Future[None]
     ) -> tuple[T, Timing]:
         """Make one call to one endpoint. It times out early when any of `aborts` completes."""
@@ -347,7 +345,7 @@ class Transport:
                 endpoint.record_failure(self._clock(), policy.control)
             elif not failure._unsent:
                 endpoint.record_response()
-            timed_out = isinstance(e, asyncio.TimeoutError) and not any(f.done() for f in aborts)
+            timed_out = isinstance(e, TimeoutError) and not any(f.done() for f in aborts)
             if timed_out and policy is not PROBE:
                 self._timeout.record_timeout(scale)
             if timed_out or failure.reason in (Reason.NO_QUORUM, Reason.OUTCOME_UNKNOWN):
@@ -371,7 +369,7 @@ class Transport:
                 self._offer_route(endpoint, ref)
         return response, timing
 
-    async def call_with_retry(
+    async def call_with_retry[T: Response](
         self, policy: CallPolicy, call: Call[T], target: Target | None = None
     ) -> tuple[T, Timing]:
         """Retry a call with backoff until it succeeds or fails with a non-retryable error."""
@@ -399,13 +397,13 @@ class Transport:
                 wait = pause or retry_delay(failures, e)
             await asyncio.sleep(wait)
 
-    async def stream(
+    async def stream[T: Response](
         self,
         rpc: Callable[[Stubs], AsyncIterator[T]],
         *,
         events: bool = False,
         awaited: Callable[[], bool] | None = None,
-    ) -> AsyncGenerator[T, None]:
+    ) -> AsyncGenerator[T]:
         """Yield the messages of one stream until it ends, fails or times out.
 
         `events` marks the session's event stream, which `move_event_stream` may close. `awaited`
@@ -424,12 +422,12 @@ class Transport:
                 if retried or await self.credentials.get(rejected=used) == used:
                     raise
 
-    async def _stream(
+    async def _stream[T: Response](
         self,
         rpc: Callable[[Stubs], AsyncIterator[T]],
         events: bool,
         awaited: Callable[[], bool] | None,
-    ) -> AsyncGenerator[T, None]:
+    ) -> AsyncGenerator[T]:
         if not events:
             await self._start_limiter.stagger()
         sticky = events and awaited is not None and not awaited()

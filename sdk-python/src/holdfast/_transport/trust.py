@@ -1,7 +1,5 @@
 """Decides which endpoints of another cluster a client may use (HF-11.32)."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

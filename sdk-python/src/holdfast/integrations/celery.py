@@ -1,16 +1,13 @@
 """Celery tasks that run on one worker at a time. Requires the `celery` extra."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import logging
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import Literal, TypeVar
+from typing import Literal, Unpack
 
 import celery
-from typing_extensions import ParamSpec, Unpack
 
 from .._api.base import AcquireOptions
 from .._api.client import Client
@@ -23,13 +20,11 @@ from .._api.decorators import (
 from .._api.lock import Handle
 from .._errors import BusyError
 
-P = ParamSpec("P")
-R = TypeVar("R")
 _logger = logging.getLogger(__name__)
 _handle: ContextVar[Handle] = ContextVar("holdfast.celery.handle")
 
 
-def singleton(
+def singleton[**P, R](
     client: Client,
     name: str | Callable[..., str],
     *,

@@ -7,8 +7,6 @@ The port defaults to 7480, and the prefix of lock names to `tooz`. The options a
 `call_timeout` and `auth_token_file` as in `ClientOptions`. `timeout` is tooz's name for `ttl`.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Iterator
@@ -188,7 +186,7 @@ def _client_options(options: dict[str, Any]) -> dict[str, Any]:
         if name in ("ttl", "timeout", "call_timeout"):
             try:
                 result["ttl" if name == "timeout" else name] = float(value)
-            except (TypeError, ValueError):
+            except TypeError, ValueError:
                 raise tooz.ToozError(f"{name}: {value!r} is not a number of seconds") from None
         elif name in ("namespace", "auth_token_file"):
             result[name] = value
