@@ -130,7 +130,8 @@ func (g *group) awaitBalance(ctx context.Context) error {
 			default:
 			}
 		}
-		if imbalance = g.checkBalance(ctx); imbalance == nil {
+		imbalance = g.checkBalance(ctx)
+		if imbalance == nil {
 			return nil
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -73,7 +73,8 @@ func AssignSlots(ns *state.Namespace, named []lockcmd.Claim, limits []uint32) (_
 	named = slices.Clone(named)
 	for i, c := range named {
 		if c.Numbered {
-			if named[i].Slots, cause = chooseSlots(ns, c, limits[i]); cause != nil {
+			named[i].Slots, cause = chooseSlots(ns, c, limits[i])
+			if cause != nil {
 				return nil, cause
 			}
 		}
