@@ -1,6 +1,6 @@
 /** Lock names: escaping (HF-1.5) and overlap (HF-11.5). */
-import { sha256 } from "@noble/hashes/sha2";
-import { bytesToHex } from "@noble/hashes/utils";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { invalidArgument } from "./errors.js";
 import type { Claim } from "./types.js";

@@ -7,16 +7,15 @@ CONSOLE_BUILT := $(CONSOLE)/dist/app/index.html
 # The schema files that only the console uses. It imports the others from the TypeScript SDK's generated code.
 CONSOLE_PROTOS := $(patsubst %,--path proto/holdfast/v1/%.proto,audit auth backup browse history namespace stats)
 
-# Vite needs Node 20.19 or 22.12, the versions from which `require` loads ES modules.
 # `make build WITH_CONSOLE=false` skips the console and the download of its dependencies.
-WITH_CONSOLE ?= $(shell command -v npm > /dev/null && node -p process.features.require_module 2> /dev/null)
+WITH_CONSOLE ?= $(shell command -v npm > /dev/null && node -p 'parseInt(process.versions.node) >= 26' 2> /dev/null)
 
 .PHONY: console-build
 ifeq ($(WITH_CONSOLE),true)
 console-build: $(CONSOLE_BUILT)
 else
 console-build:
-	@echo "not building the web console: it requires npm and Node.js 20.19+ or 22.12+" >&2
+	@echo "not building the web console: it requires npm and Node.js 26 or later" >&2
 endif
 
 # Directories are prerequisites too, so that deleting a file triggers a rebuild.

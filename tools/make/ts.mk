@@ -1,8 +1,7 @@
 # TypeScript SDK.
 
 TS_READY := sdk-ts/node_modules/ready
-# The build writes this file last.
-TS_BUILT := sdk-ts/dist/cjs/package.json
+TS_BUILT := sdk-ts/dist/esm/index.js
 
 .PHONY: ts-setup
 ts-setup: $(TS_BUILT)

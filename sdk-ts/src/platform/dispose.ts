@@ -1,8 +1,5 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-/**
- * Polyfills `Symbol.asyncDispose` so that transpiled `await using` works in older browsers. Node
- * has had the symbol since 20.5.
- */
+/** Polyfills `Symbol.asyncDispose` so that transpiled `await using` works in browsers that lack it. */
 const symbols = Symbol as { asyncDispose?: symbol };
 if (symbols.asyncDispose === undefined) {
   Object.defineProperty(Symbol, "asyncDispose", { value: Symbol.for("Symbol.asyncDispose") });

@@ -113,7 +113,7 @@ class PlainAgent extends http.Agent {
   }
 }
 
-/** Node 20 ignores `noDelay` for TLS, so Nagle's algorithm would delay each request body by 40 ms. */
+/** Sets TCP_NODELAY whatever the runtime's default. Nagle's algorithm would delay each request body by 40 ms. */
 class NoDelayTlsAgent extends https.Agent {
   override createConnection(...args: Parameters<https.Agent["createConnection"]>): Socket {
     return unrefPermanently(super.createConnection(...args) as Socket).setNoDelay();
@@ -168,8 +168,7 @@ class NodeConnectionPool implements ConnectionPool {
 
   #http2(): Connection {
     // Track sockets so that `close` can destroy them. Connect does not close a socket that is still
-    // connecting, which delays process exit by minutes. An AbortSignal would leak the sockets on
-    // Node 20.
+    // connecting, which delays process exit by minutes.
     const sockets = new Set<Socket>();
     let closed = false;
     const createConnection = (url: URL): Socket => {
@@ -236,20 +235,15 @@ class NodeConnectionPool implements ConnectionPool {
   }
 }
 
-/** Shared by all clients, because on Node 20 each `AsyncLocalStorage` slows down every promise. */
-const contextStorage = new AsyncLocalStorage<ReadonlyMap<object, unknown> | undefined>();
-
 class NodeAsyncContext<T> implements AsyncContext<T> {
+  readonly #storage = new AsyncLocalStorage<T | undefined>();
+
   get(): T | undefined {
-    return contextStorage.getStore()?.get(this) as T | undefined;
+    return this.#storage.getStore();
   }
 
   run<R>(value: T | undefined, fn: () => R): R {
-    if (value === this.get()) return fn();
-    const values = new Map(contextStorage.getStore());
-    if (value === undefined) values.delete(this);
-    else values.set(this, value);
-    return contextStorage.run(values, fn);
+    return value === this.get() ? fn() : this.#storage.run(value, fn);
   }
 }
 

@@ -102,8 +102,7 @@ export class Breaker {
 
   /** Starts a call through the cockatiel policy and returns a function that completes it. */
   #startCall(): (verdict: Verdict) => void {
-    let settle: (verdict: Verdict) => void = () => undefined;
-    const verdict = new Promise<Verdict>((resolve) => (settle = resolve));
+    const { promise: verdict, resolve: settle } = Promise.withResolvers<Verdict>();
     this.#policy
       .execute(async () => {
         const result = await verdict;

@@ -137,9 +137,9 @@ function importMap(): string {
       imports[path.posix.join(name, entry)] = path.posix.join("/node_modules", name, file);
     }
   }
-  for (const name of ["sha2", "utils", "crypto"])
-    imports[`@noble/hashes/${name}`] = `/node_modules/@noble/hashes/esm/${name}.js`;
-  imports["cockatiel"] = "/node_modules/cockatiel/dist/esm/index.js";
+  for (const name of ["sha2", "utils"])
+    imports[`@noble/hashes/${name}.js`] = `/node_modules/@noble/hashes/${name}.js`;
+  imports["cockatiel"] = "/node_modules/cockatiel/dist/index.js";
   return JSON.stringify({ imports });
 }
 

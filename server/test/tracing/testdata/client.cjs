@@ -5,9 +5,9 @@ const { openTelemetry } = load("@holdfast/client/otel");
 const { context, createTraceState, trace } = load("@opentelemetry/api");
 const { AsyncLocalStorageContextManager } = load("@opentelemetry/context-async-hooks");
 const { OTLPTraceExporter } = load("@opentelemetry/exporter-trace-otlp-proto");
-const { BasicTracerProvider, BatchSpanProcessor } = load("@opentelemetry/sdk-trace-base");
+const { TracerProvider, BatchSpanProcessor } = load("@opentelemetry/sdk-trace");
 
-const provider = new BasicTracerProvider({ spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter())] });
+const provider = new TracerProvider({ spanProcessors: [new BatchSpanProcessor({ exporter: new OTLPTraceExporter() })] });
 trace.setGlobalTracerProvider(provider);
 context.setGlobalContextManager(new AsyncLocalStorageContextManager());
 const [, traceId, spanId] = process.env.TRACEPARENT.split("-");
