@@ -8,12 +8,11 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.opentelemetry.api.OpenTelemetry;
-import io.opentelemetry.context.Context;
+import io.opentelemetry.api.trace.Span;
+import io.opentelemetry.api.trace.SpanBuilder;
+import io.opentelemetry.api.trace.Tracer;
 import io.opentelemetry.sdk.OpenTelemetrySdk;
-import io.opentelemetry.sdk.trace.ReadWriteSpan;
-import io.opentelemetry.sdk.trace.ReadableSpan;
-import io.opentelemetry.sdk.trace.SdkTracerProvider;
-import io.opentelemetry.sdk.trace.SpanProcessor;
+import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -41,35 +40,20 @@ class InjectedFailureTest {
 
   /** Returns a tracer that throws at one step, such as "start holdfast hold". */
   private static OpenTelemetry failingAt(String step) {
-    SpanProcessor processor = new SpanProcessor() {
-      private void reach(String reached) {
-        if (reached.equals(step)) {
-          throw new IllegalStateException(step);
-        }
-      }
+    return failing(OpenTelemetry.class, OpenTelemetrySdk.builder().build(), "", step);
+  }
 
-      @Override
-      public void onStart(Context parent, ReadWriteSpan span) {
-        reach("start " + span.getName());
+  /** Wraps the tracing API, because OpenTelemetry's SDK catches the exceptions of its span processors. */
+  private static <T> T failing(Class<T> type, Object target, String span, String step) {
+    return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, (_, method, args) -> {
+      if (step.equals(method.getName().replace("startSpan", "start") + " " + span)) {
+        throw new IllegalStateException(step);
       }
-
-      @Override
-      public void onEnd(ReadableSpan span) {
-        reach("end " + span.getName());
-      }
-
-      @Override
-      public boolean isStartRequired() {
-        return true;
-      }
-
-      @Override
-      public boolean isEndRequired() {
-        return true;
-      }
-    };
-    return OpenTelemetrySdk.builder()
-        .setTracerProvider(SdkTracerProvider.builder().addSpanProcessor(processor).build()).build();
+      Object result = method.invoke(target, args);
+      Class<?> returned = method.getReturnType();
+      return List.of(Tracer.class, SpanBuilder.class, Span.class).contains(returned)
+          ? failing(returned, result, target instanceof Tracer ? (String) args[0] : span, step) : result;
+    }));
   }
 
   @Test
