@@ -30,7 +30,7 @@ integrations-java: build
 # Compile with warnings as errors, and run Checkstyle.
 .PHONY: java-lint
 java-lint:
-	$(MVN) -Pintegrations,bench test-compile checkstyle:check
+	$(MVN) -Pintegrations,bench,driver test-compile checkstyle:check
 
 # Write Javadoc to sdk-java/holdfast-client/target/reports. Missing documentation is an error.
 .PHONY: java-docs
