@@ -26,8 +26,8 @@
   <properties>
     <!-- The oldest supported versions, as stated in docs/guides/integrations.md. The Spring modules are built against them. -->
     <shedlock.oldest>5.10.0</shedlock.oldest>
-    <spring-boot.oldest>3.2.0</spring-boot.oldest>
-    <spring-integration.oldest>6.2.0</spring-integration.oldest>
+    <spring-boot.oldest>3.5.0</spring-boot.oldest>
+    <spring-integration.oldest>6.5.0</spring-integration.oldest>
     <!-- The versions of the `latest` module, the example and ShedLock's own test suites. -->
     <shedlock.version>7.12.0</shedlock.version>
     <shedlock-test-support.version>6.6.1</shedlock-test-support.version>

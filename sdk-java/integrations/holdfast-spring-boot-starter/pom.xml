@@ -16,7 +16,7 @@
 
   <properties>
     <!-- The version that the oldest supported Spring Boot manages. -->
-    <opentelemetry.version>1.31.0</opentelemetry.version>
+    <opentelemetry.version>1.49.0</opentelemetry.version>
     <!-- Runs the configuration processor, which describes the properties for IDEs. -->
     <maven.compiler.proc>full</maven.compiler.proc>
   </properties>

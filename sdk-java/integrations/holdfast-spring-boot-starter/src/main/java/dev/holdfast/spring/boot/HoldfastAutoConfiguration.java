@@ -21,7 +21,7 @@ import org.springframework.integration.support.locks.LockRegistry;
 /**
  * Configures a client and, if their modules are on the class path, a ShedLock provider and a lock registry. A bean that
  * the application defines takes precedence. The client connects on first use. It is closed with the context, after
- * the executors and schedulers. Requires Spring Boot 3.2 or later.
+ * the executors and schedulers. Requires Spring Boot 3.5 or later.
  */
 @AutoConfiguration
 @ConditionalOnProperty(name = "holdfast.enabled", matchIfMissing = true)

@@ -1,5 +1,6 @@
 package dev.holdfast.spring.boot;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.holdfast.Election;
@@ -27,6 +28,7 @@ import org.junit.jupiter.api.Timeout;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.FilteredClassLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.core.io.UrlResource;
 import org.springframework.integration.support.locks.DefaultLockRegistry;
 import org.springframework.integration.support.locks.LockRegistry;
 import org.springframework.scheduling.annotation.Async;
@@ -54,6 +56,12 @@ class HoldfastAutoConfigurationTest {
           });
       assertThat(observer.listSessions()).isEmpty();
     }
+  }
+
+  @Test
+  void propertiesAreDescribedForIdes() {
+    assertThat(HoldfastProperties.class.getClassLoader().resources("META-INF/spring-configuration-metadata.json"))
+        .anySatisfy(url -> assertThat(new UrlResource(url).getContentAsString(UTF_8)).contains("holdfast.endpoints"));
   }
 
   static class LazyJob {

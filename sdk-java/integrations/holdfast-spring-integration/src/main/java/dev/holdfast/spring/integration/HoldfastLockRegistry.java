@@ -13,7 +13,7 @@ import org.springframework.integration.util.CheckedCallable;
 import org.springframework.integration.util.CheckedRunnable;
 
 /**
- * A lock registry for Spring Integration 6.2 and later that keeps its locks in Holdfast. Thread-safe.
+ * A lock registry for Spring Integration 6.5 and later that keeps its locks in Holdfast. Thread-safe.
  *
  * <p>The client renews a lock automatically unless it was acquired with a TTL. The registry caches nothing, so unused
  * keys need no cleanup. The result of {@code executeLocked} must pass {@link Holdfast#requireComplete}.
