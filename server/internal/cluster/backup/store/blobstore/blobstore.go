@@ -65,7 +65,7 @@ func (b *bucket) Put(ctx context.Context, key string, write func(io.Writer) erro
 
 func uploadFailure(t *transfer, err error) error {
 	switch {
-	case t.status() == http.StatusPreconditionFailed || gcerrors.Code(err) == gcerrors.FailedPrecondition:
+	case t.status() == http.StatusPreconditionFailed || gcerrors.Code(err) == gcerrors.FailedPrecondition && !isS3Conflict(err):
 		return fs.ErrExist // no other condition is sent
 	case t.contended.Load():
 		return fmt.Errorf("%w: %w", store.ErrConflict, t.failure(err))

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go"
 	"github.com/aws/smithy-go/logging"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 	gcaws "gocloud.dev/aws"
@@ -93,12 +94,20 @@ func newS3Client(ctx context.Context, name string, query url.Values, wrap decora
 		}
 		o.UsePathStyle = pathStyle || strings.Contains(name, ".") // a dot does not match a wildcard certificate
 		o.UseAccelerate, o.EndpointOptions.DisableHTTPS = accelerate, disableHTTPS
-		o.Retryer = retry.AddWithErrorCodes(o.Retryer, "ConditionalRequestConflict")
+		o.Retryer = retry.AddWithErrorCodes(o.Retryer, s3Conflict)
 		o.HTTPClient = smithyhttp.ClientDoFunc(wrap(roundTripFunc(o.HTTPClient.Do)).RoundTrip)
 		o.Logger = logging.Nop{}
 		makePortable(o)
 	})
 	return client, checkS3Address(name, client.Options())
+}
+
+// s3Conflict is S3's answer to concurrent writes of one key. gocloud.dev reports it as if the object existed.
+const s3Conflict = "ConditionalRequestConflict"
+
+func isS3Conflict(err error) bool {
+	response, ok := errors.AsType[smithy.APIError](err)
+	return ok && response.ErrorCode() == s3Conflict
 }
 
 func loadAWSConfig(ctx context.Context, query url.Values) (aws.Config, error) {
