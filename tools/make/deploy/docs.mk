@@ -15,14 +15,14 @@ docs-serve: api-docs $(DOCS_VENV)/requirements.txt
 	$(DOCS_PYTHON) -m mkdocs serve --config-file tools/docs/mkdocs.yml
 
 # Collect the API references of the SDKs in .cache/api, where hooks.py finds them. Javadoc's
-# stylesheet imports dejavu.css, which OpenJDK 17 does not generate.
+# stylesheet imports dejavu.css, even though the Maven plugin leaves out the fonts.
 .PHONY: api-docs
 api-docs: python-docs java-docs ts-docs
 	rm -rf .cache/api
 	$(PROJECT_TOOL) ./apidoc github.com/holdfast-dev/holdfast/sdk-go $(ROOT)/sdk-go $(ROOT)/.cache/api/go credentials fence
 	cp -R sdk-python/.docs .cache/api/python
 	cp -R sdk-java/holdfast-client/target/reports/apidocs .cache/api/java
-	mkdir -p .cache/api/java/resources/fonts && touch .cache/api/java/resources/fonts/dejavu.css
+	mkdir -p .cache/api/java/resource-files/fonts && touch .cache/api/java/resource-files/fonts/dejavu.css
 	cp -R sdk-ts/docs .cache/api/ts
 
 .PHONY: docs-test
