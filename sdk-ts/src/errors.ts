@@ -182,7 +182,9 @@ export class LostError extends HoldfastError {
 }
 
 /** Reports whether the call may succeed later or on another endpoint. */
-export function isRetryable(e: unknown): e is HoldfastError {
+export function isRetryable(e: HoldfastError): boolean;
+export function isRetryable(e: unknown): e is HoldfastError;
+export function isRetryable(e: unknown): boolean {
   if (!(e instanceof HoldfastError)) return false;
   if (e.reason === "INTERNAL") return !e.permanent;
   return e.unavailable || e.reason === "RATE_LIMITED" || e.reason === "FORKED";

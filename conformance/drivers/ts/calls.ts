@@ -83,7 +83,6 @@ export async function execute({ action }: Command, job: Job): Promise<Result> {
   if (name !== "" && action.case !== "acquire" && !handles.has(name)) {
     return { reason: UNSUPPORTED, message: `no handle ${name}` };
   }
-  // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- the key is no enum
   const call: Call<never> = calls[action.case];
   const result = await Promise.resolve()
     .then(() => call(action.value as never, job))

@@ -1,5 +1,5 @@
 /** Formats SDK results as the rows of strings that the conformance runner compares. */
-import type { Claim, Client, Explanation, Leader, LockEvent, LockInfo, Mode, SessionInfo } from "@holdfast/client/web";
+import type { Client, Explanation, Leader, LockEvent, LockInfo, Mode, SessionInfo } from "@holdfast/client/web";
 
 import { type Look, LookKind } from "./gen/holdfast/conformance/v1/driver_pb.js";
 
@@ -110,6 +110,6 @@ export function leaderRow({ value, token, sessionId: session, vacant }: Leader):
 
 export function eventRow(e: LockEvent): Row {
   const { kind, sessionId: session, grantId: grant, token, outcome, ended, cursor } = e;
-  const claims = e.claims.map((c: Claim) => `${c.name}:${formatMode(c.mode)}`).join(",");
+  const claims = e.claims.map((c) => `${c.name}:${formatMode(c.mode)}`).join(",");
   return row({ what: "event", kind, claims, session, grant, token, outcome, ended, cursor });
 }

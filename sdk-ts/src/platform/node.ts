@@ -248,7 +248,7 @@ class NodeAsyncContext<T> implements AsyncContext<T> {
 }
 
 /** Returns the best clock for the operating system. On Linux, uptime includes suspended time. */
-export function systemClock(platform: NodeJS.Platform = process.platform): Clock {
+export function systemClock(platform = process.platform): Clock {
   return platform === "linux" ? bootClock(() => os.uptime() * 1000) : suspendDetectingClock();
 }
 

@@ -50,7 +50,8 @@ export function startInterval(fn: () => void, ms: number): Timer {
 }
 
 function unref(timer: Timer): Timer {
-  return typeof timer === "number" ? timer : timer.unref(); // browsers return a number
+  if (typeof timer !== "number") timer.unref(); // browsers return a number
+  return timer;
 }
 
 /** Keeps the process alive while the application waits for a client. */

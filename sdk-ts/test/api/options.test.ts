@@ -1,3 +1,4 @@
+/* eslint-disable @typescript-eslint/no-unsafe-never -- these tests pass options that the types forbid */
 /** Unknown and ill-typed options, as plain JavaScript can pass them. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";

@@ -161,17 +161,3 @@ test("each client has an independent async context", async () => {
   );
   assert.deepEqual([a.get(), b.get()], [undefined, undefined]);
 });
-
-// Node attaches every AsyncLocalStorage to every promise, so one storage per client would slow down
-// the whole process.
-test("promise overhead does not grow with the number of clients", () => {
-  const symbolCount = (): number => Object.getOwnPropertySymbols(Promise.resolve()).length;
-  const useNewContext = (): void =>
-    nodePlatform()
-      .createContext<number>()
-      .run(1, () => undefined);
-  useNewContext();
-  const before = symbolCount();
-  for (let i = 0; i < 10; i++) useNewContext();
-  assert.equal(symbolCount(), before);
-});

@@ -21,4 +21,4 @@ while (lost === undefined) {
   await new Promise((resolve) => setImmediate(resolve));
 }
 process.send!(`LOST ${lost.lostReason}`);
-process.disconnect();
+process.disconnect!();

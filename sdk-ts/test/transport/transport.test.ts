@@ -77,7 +77,7 @@ class TransportFixture {
     return new Transport(urls, this.platform, {}, true);
   }
 
-  async get(policy: CallPolicy = READ, signal?: AbortSignal): Promise<Timing> {
+  async get(policy = READ, signal?: AbortSignal): Promise<Timing> {
     const request = create(GetLockRequestSchema, { name: "a" });
     const call: Call<object> = (s, callSignal) => s.lock.getLock(request, { signal: callSignal });
     return (await this.transport.callOnce(policy, call, signal))[1];
