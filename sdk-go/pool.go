@@ -1,8 +1,9 @@
 package holdfast
 
 import (
-	"cmp"
 	"context"
+	"fmt"
+	"reflect"
 	"slices"
 	"sync"
 )
@@ -16,17 +17,21 @@ const maxPreferredSlots = 64
 type Pool[T any] struct {
 	semaphore *Semaphore
 	items     []T
+	invalid   error // why the items cannot form a pool
 
 	mu     sync.Mutex
 	recent []int // slots, newest first
 }
 
 // NewPool returns a pool of a copy of items. All users of the name must list the same items in the same order; the
-// server can check only their number. If there are none, every acquire returns [ErrInvalidArgument]. The options
-// are defaults for its acquires.
+// server can check only their number. If there are none, or two are equal under ==, every acquire returns
+// [ErrInvalidArgument]. The options are defaults for its acquires.
 func NewPool[T any](c *Client, name string, items []T, defaults ...AcquireOption) *Pool[T] {
-	// 0 would select the policy's number of permits.
-	return &Pool[T]{semaphore: c.Semaphore(name, cmp.Or(len(items), -1), defaults...), items: slices.Clone(items)}
+	permits, err := len(items), checkItems(items)
+	if err != nil {
+		permits = -1 // so that the result of Semaphore is refused too
+	}
+	return &Pool[T]{semaphore: c.Semaphore(name, permits, defaults...), items: slices.Clone(items), invalid: err}
 }
 
 // Semaphore returns the request for one item, for use with [Client.All], [Client.Declare] or
@@ -39,8 +44,8 @@ func (p *Pool[T]) Semaphore() *Semaphore {
 
 // Acquire is like [Lock.Acquire], and also returns the item.
 func (p *Pool[T]) Acquire(ctx context.Context, opts ...AcquireOption) (item T, h *Handle, err error) {
-	if err := p.validate(); err != nil {
-		return item, nil, err
+	if p.invalid != nil {
+		return item, nil, p.invalid
 	}
 	h, err = p.Semaphore().acquirePlain(ctx, p.semaphore.config(opts))
 	if err != nil {
@@ -51,8 +56,8 @@ func (p *Pool[T]) Acquire(ctx context.Context, opts ...AcquireOption) (item T, h
 
 // TryAcquire is like [Lock.TryAcquire], and also returns the item. ok is false if all items are taken.
 func (p *Pool[T]) TryAcquire(ctx context.Context, opts ...AcquireOption) (item T, h *Handle, ok bool, err error) {
-	if err := p.validate(); err != nil {
-		return item, nil, false, err
+	if p.invalid != nil {
+		return item, nil, false, p.invalid
 	}
 	h, ok, err = tryResult(p.Semaphore().acquirePlain(ctx, p.semaphore.tryConfig(opts)))
 	if !ok {
@@ -63,17 +68,30 @@ func (p *Pool[T]) TryAcquire(ctx context.Context, opts ...AcquireOption) (item T
 
 // Do is like [Lock.Do], and also passes the item to fn.
 func (p *Pool[T]) Do(ctx context.Context, fn func(ctx context.Context, item T, h *Handle) error, opts ...AcquireOption) error {
-	if err := p.validate(); err != nil {
-		return err
+	if p.invalid != nil {
+		return p.invalid
 	}
 	return p.Semaphore().Do(ctx, func(ctx context.Context, h *Handle) error { return fn(ctx, p.use(h), h) }, opts...)
 }
 
-func (p *Pool[T]) validate() error {
-	if len(p.items) > 0 {
-		return nil
+// checkItems refuses an empty list, and a repeated item, which two holders would get at once. The error shows no
+// item, because it may be a credential.
+func checkItems[T any](items []T) error {
+	if len(items) == 0 {
+		return &Error{Reason: ErrInvalidArgument, Field: "items", Limit: "at least 1", Message: "items: a pool needs at least one item"}
 	}
-	return &Error{Reason: ErrInvalidArgument, Field: "items", Limit: "at least 1", Message: "items: a pool needs at least one item"}
+	seen := make(map[any]int, len(items))
+	for i, item := range items {
+		if !reflect.ValueOf(&items[i]).Elem().Comparable() {
+			continue
+		}
+		if first, ok := seen[item]; ok {
+			return &Error{Reason: ErrInvalidArgument, Field: "items",
+				Message: fmt.Sprintf("items: item %d repeats item %d, so it would have two holders", i, first)}
+		}
+		seen[item] = i
+	}
+	return nil
 }
 
 // use returns the item of a new handle, whose slot checkSlots has verified, and prefers it from now on.

@@ -18,6 +18,7 @@ cases:
       - A: acquire phones items=red,green -> granted $a item=red claims=phones:1/2
       - B: try phones items=red,green -> granted item=green
       - B: try phones items=red,green -> HELD
+      - B: try tablets items=red,red -> INVALID_ARGUMENT
       - B: acquire phones items=red,green -> queued $w
       - A: release $a -> ok
       - await $w -> granted $b item=red

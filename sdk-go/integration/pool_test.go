@@ -74,6 +74,17 @@ func TestPools(t *testing.T) {
 		}), nil)
 	})
 
+	t.Run("reject a repeated item", func(t *testing.T) {
+		repeated := holdfast.NewPool(c, "repeated", []string{"a", "b", "a"})
+		_, _, err := repeated.Acquire(ctx)
+		wantErr(t, err, holdfast.ErrInvalidArgument)
+		_, err = repeated.Semaphore().Acquire(ctx)
+		wantErr(t, err, holdfast.ErrInvalidArgument)
+		_, h, err := holdfast.NewPool(c, "incomparable", []any{[]int{1}, []int{2}, nil}).Acquire(ctx)
+		wantErr(t, err, nil)
+		release(t, h)
+	})
+
 	t.Run("reject bad input", func(t *testing.T) {
 		empty := holdfast.NewPool[string](c, "empty", nil)
 		wantErr(t, empty.Do(ctx, nil), holdfast.ErrInvalidArgument)

@@ -37,8 +37,13 @@ def test_pool_gives_each_item_once_and_prefers_its_last(client: Client, name: st
         assert second.items[both.slots[0]] == "green"
 
 
+def test_items_need_not_be_hashable(client: Client, name: str) -> None:
+    with client.pool(name, [{"serial": 1}, {"serial": 2}]) as (item, _):
+        assert item == {"serial": 1}
+
+
 def test_bad_arguments(client: Client) -> None:
-    for items in ([], "ab", b"ab", {"a", "b"}, 2, None):
+    for items in ([], ["a", "b", "a"], "ab", b"ab", {"a", "b"}, 2, None):
         with fails_with(Reason.INVALID_ARGUMENT, "items"):
             client.pool("a", items)
     for slots in (1, [-1], "1", [1.0]):

@@ -9,6 +9,16 @@ import { type BlockArguments, blockArguments, type LockCore } from "./scope.js";
 /** The server's limit on the preferred slots of a claim (HF-27.10). */
 const MAX_PREFERRED_SLOTS = 64;
 
+/** Refuses a repeated item, which two holders would get at once. The error shows no item, as it may be a credential. */
+function refuseRepeats(items: readonly unknown[]): void {
+  const seen = new Map<unknown, number>();
+  for (const [i, item] of items.entries()) {
+    const first = seen.get(item);
+    if (first !== undefined) throw invalidArgument("items", `item ${i} repeats item ${first}, so it would have two holders`);
+    seen.set(item, i);
+  }
+}
+
 /** The handle of one item of a pool. */
 export interface ItemHandle<T> extends Handle {
   readonly item: T;
@@ -37,6 +47,7 @@ export class Pool<T> {
     checkValue("name", name, STRING);
     checkValue("items", items, ARRAY);
     if (items.length === 0) throw invalidArgument("items", "a pool needs at least one item");
+    refuseRepeats(items);
     this.#core = core;
     this.#items = [...items];
     this.#defaults = defaults;

@@ -67,9 +67,11 @@ test("a pool combines with other locks and declarations", async () => {
   assert.deepEqual(await client.declare([both]).run(() => both.using((handle) => handle.slots)), [0]);
 });
 
-test("an empty list, a string and a list of another length are refused", async () => {
+test("an empty list, a repeated item, a string and a list of another length are refused", async () => {
   const n = uniqueName();
-  for (const items of [[], "abc"]) assert.throws(() => client.pool(n, items as never), { reason: "INVALID_ARGUMENT", field: "items" });
+  for (const items of [[], ["a", "b", "a"], "abc"]) {
+    assert.throws(() => client.pool(n, items as never), { reason: "INVALID_ARGUMENT", field: "items" });
+  }
   await client.pool(n, [1, 2]).acquire();
   await assert.rejects(client.pool(n, [1, 2, 3]).acquire(), { reason: "PERMITS_MISMATCH" });
 });

@@ -13,6 +13,21 @@ from .lock import Acquirable, Handle
 from .options import Options
 
 
+def _refuse_repeats(items: Iterable[object]) -> None:
+    """Refuse a repeated item, which two holders would get at once. The error shows no item,
+    because it may be a credential."""
+    seen: dict[object, int] = {}
+    for i, item in enumerate(items):
+        try:
+            first = seen.setdefault(item, i)
+        except TypeError:  # unhashable
+            continue
+        if first != i:
+            raise InvalidArgumentError(
+                f"items: item {i} repeats item {first}, so it would have two holders", field="items"
+            )
+
+
 class _PoolBase[T](LockBase):
     _permits: LockBase  # acquires the claims
 
@@ -32,6 +47,7 @@ class _PoolBase[T](LockBase):
         self._items = tuple(items)
         if not self._items:
             raise InvalidArgumentError("items: a pool needs at least one", field="items")
+        _refuse_repeats(self._items)
         claim = semaphore_claim(name, len(self._items), 1, numbered=True)
         super().__init__(core, (claim,), defaults)
 

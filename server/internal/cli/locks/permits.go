@@ -49,6 +49,11 @@ func (f *permitFlags) checkPermits(cmd *cobra.Command) error {
 	if slices.Contains(f.items, "") {
 		return exit.Usagef("for example --item pixel --item iphone", "--item must not be empty")
 	}
+	for i, item := range f.items {
+		if slices.Contains(f.items[:i], item) {
+			return exit.Usagef("list each item once", "--item %q is repeated, so it would have two holders", item)
+		}
+	}
 	if len(f.items) > 0 {
 		f.permits, f.numbered = len(f.items), true
 	}

@@ -97,7 +97,7 @@ public interface HoldfastClient extends AutoCloseable {
    * Returns a pool, without acquiring an item. All users of the name must list the same items in the same order.
    *
    * @param name the name of the pool's semaphore
-   * @param items 1 to 1,000,000 items, none of them null; the list is copied
+   * @param items 1 to 1,000,000 distinct items, none of them null; the list is copied
    * @param <T> the item type
    * @return the pool
    */

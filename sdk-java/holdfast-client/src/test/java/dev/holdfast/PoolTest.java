@@ -79,6 +79,7 @@ class PoolTest {
   @Test
   void refusesBadInput() {
     assertEquals("items", assertFails(Reason.INVALID_ARGUMENT, () -> client.pool(name, List.of())).field());
+    assertEquals("items", assertFails(Reason.INVALID_ARGUMENT, () -> client.pool(name, List.of(1, 2, 1))).field());
     assertFails(Reason.INVALID_ARGUMENT, () -> client.numberedSemaphore(name, 2, 1, List.of(-1)));
     assertFails(Reason.INVALID_ARGUMENT, () -> client.numberedSemaphore(name, 100, 65, List.of()).acquire());
     try (Pool.Item<Integer> item = other.pool(name, List.of(7)).acquire()) {

@@ -27,7 +27,9 @@ import dev.holdfast.internal.common.ProcessMetadata;
 import dev.holdfast.internal.session.Session;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.UUID;
 import java.util.concurrent.Callable;
@@ -100,6 +102,14 @@ public final class ClientImpl implements HoldfastClient {
   public <T> Pool<T> pool(String name, List<? extends T> items) {
     if (items.isEmpty()) {
       throw invalid("items", "at least 1 item");
+    }
+    Map<T, Integer> seen = new HashMap<>();
+    for (T item : items) {
+      Integer first = seen.putIfAbsent(item, seen.size());
+      if (first != null) { // The message shows no item, because it may be a credential.
+        throw Reason.INVALID_ARGUMENT.exception(new Details().field("items", "distinct")
+            .message("items: item " + seen.size() + " repeats item " + first + ", so it would have two holders"));
+      }
     }
     return new PoolImpl<>(core, Objects.requireNonNull(name, "name"), List.<T>copyOf(items));
   }
