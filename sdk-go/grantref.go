@@ -15,9 +15,10 @@ type GrantRef struct {
 // String returns the reference as GRANT-SESSION, the form that all SDKs and the CLI accept (HF-5.3).
 func (r GrantRef) String() string { return fmt.Sprintf("%d-%d", r.GrantID, r.SessionID) }
 
-// ParseGrantRef parses the result of GrantRef.String. It returns an error with ErrInvalidArgument
-// for anything else, including a grant ID without its session.
+// ParseGrantRef parses the result of GrantRef.String, ignoring white space around it. It returns an error with
+// ErrInvalidArgument for anything else, including a grant ID without its session.
 func ParseGrantRef(s string) (GrantRef, error) {
+	s = strings.TrimSpace(s)
 	grant, session, _ := strings.Cut(s, "-")
 	grantID, grantErr := strconv.ParseUint(grant, 10, 63)
 	sessionID, sessionErr := strconv.ParseUint(session, 10, 63)

@@ -48,6 +48,9 @@ func TestWrongGrantRef(t *testing.T) {
 	if got, err := holdfast.ParseGrantRef(fmt.Sprintf("%d-%d", mine.GrantID, mine.SessionID)); got != mine {
 		t.Errorf("parsed %v, %v; want %v", got, err, mine)
 	}
+	if got, err := holdfast.ParseGrantRef(" " + mine.String() + "\r\n"); got != mine {
+		t.Errorf("parsed %v, %v from a line; want %v", got, err, mine)
+	}
 	for _, bad := range []string{"", "35", "35-", "0-1", "01-1", "1-2-3", "1-9223372036854775808"} {
 		_, err := holdfast.ParseGrantRef(bad)
 		wantErr(t, err, holdfast.ErrInvalidArgument)

@@ -27,6 +27,13 @@ def test_grant_is_renewed_entered_and_kept(client: Client, other: Client, name: 
     assert other.release_detached(detached.ref) == 0
 
 
+def test_reference_may_be_a_line_of_output(client: Client, other: Client, name: str) -> None:
+    detached = other.acquire_detached(name)
+    with client.under(f" {detached.ref}\r\n") as grant:
+        assert grant.token == detached.token
+    assert other.release_detached(f"{detached.ref}\n") == 0
+
+
 def test_ended_grant_fails_at_either_end(client: Client, other: Client, name: str) -> None:
     ref = other.acquire_detached(name).ref
     with pytest.raises(LostError) as raised, client.under(ref):

@@ -192,7 +192,7 @@ export class Client implements AsyncDisposable {
     checkValue("ref", ref, STRING);
     const [options, fn] = blockArguments("under(ref, options, fn)", args);
     const { signal } = checkOptions(options, schemas.CANCELLABLE);
-    return await this.#core.processRef.until(under(this.#core, ref.trim(), signal, fn));
+    return await this.#core.processRef.until(under(this.#core, ref, signal, fn));
   }
 
   /** Returns the election that uses the lock `name`, without contacting the server. */

@@ -113,7 +113,7 @@ function withSession(grant: GrantInfo, sessionId: bigint): DetachedGrant {
 
 /** Splits a grant reference into its grant ID and session ID. */
 export function parseRef(ref: string): { grantId: bigint; sessionId: bigint } {
-  const [grantId, sessionId] = /^[1-9]\d*-[1-9]\d*$/.test(ref) ? ref.split("-").map(BigInt) : [];
+  const [grantId, sessionId] = /^\s*([1-9]\d*)-([1-9]\d*)\s*$/.exec(ref)?.slice(1).map(BigInt) ?? [];
   if (grantId && sessionId && (grantId | sessionId) < 2n ** 63n) return { grantId, sessionId };
   throw new HoldfastError("INVALID_ARGUMENT", `ref: "${ref}" is not of the form GRANT-SESSION`, {
     field: "ref",

@@ -44,7 +44,7 @@ test("the grant is renewed beyond its TTL, and is not released", async () => {
   });
   assert.deepEqual([grant.ref, grant.token, grant.claims], [ref, token, [{ name, mode: "exclusive" }]]);
   assert.throws(() => grant.check(), { reason: "RELEASED" });
-  assert.equal(await other.releaseDetached(ref), 0);
+  assert.equal(await other.releaseDetached(` ${ref}\r\n`), 0);
 });
 
 test("the function is a block of the grant", async () => {

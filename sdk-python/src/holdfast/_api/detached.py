@@ -62,7 +62,7 @@ class Detached(GrantInfo):
 
 def parse_ref(ref: str) -> tuple[int, int]:
     """Split a grant reference into its grant ID and session ID."""
-    match = re.fullmatch(r"([1-9][0-9]{0,18})-([1-9][0-9]{0,18})", str(ref))
+    match = re.fullmatch(r"([1-9][0-9]{0,18})-([1-9][0-9]{0,18})", str(ref).strip())
     if match and all(int(part) < 2**63 for part in match.groups()):
         return int(match[1]), int(match[2])
     invalid = error(

@@ -38,6 +38,15 @@ class UnderTest {
   }
 
   @Test
+  void aReferenceMayBeALineOfOutput() {
+    String ref = acquire(Duration.ofMinutes(1)).ref();
+    try (Handle step = client.under(" " + ref + "\r\n")) {
+      assertEquals(ref, step.ref());
+    }
+    assertEquals(0, other.releaseDetached(ref + "\n"));
+  }
+
+  @Test
   void neverReleasesTheGrant() {
     DetachedGrant grant = acquire(Duration.ofMinutes(1));
     try (Handle step = client.under(grant.ref())) {

@@ -208,7 +208,8 @@ final class Detached {
 
   /** A parsed {@link DetachedGrant#ref}. */
   record Ref(long grantId, long sessionId) {
-    static Ref parse(String ref) {
+    static Ref parse(String text) {
+      String ref = text.strip();
       if (ref.matches("[1-9][0-9]*-[1-9][0-9]*")) {
         String[] parts = ref.split("-", 2);
         BigInteger grant = new BigInteger(parts[0]);
