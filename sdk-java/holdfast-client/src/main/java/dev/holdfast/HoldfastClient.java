@@ -104,7 +104,7 @@ public interface HoldfastClient extends AutoCloseable {
   <T> Pool<T> pool(String name, List<? extends T> items);
 
   /**
-   * Returns a partition group, without joining it. Its members are shown with their host and process ID.
+   * Returns a partition group, without joining it. Its members are shown with their program, host and PID.
    *
    * @param name the name below which the group keeps its locks
    * @param partitions the number of partitions, from 1 to 4,096, on which all members must agree

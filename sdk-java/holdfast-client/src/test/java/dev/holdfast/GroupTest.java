@@ -12,6 +12,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.HolderInfo;
+import dev.holdfast.internal.common.ProcessMetadata;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
@@ -125,8 +126,7 @@ class GroupTest {
   void closingTheClientStopsTheTasksFirst() {
     CompletableFuture<Void> running = client.group(name, 3).runAsync(task("a"));
     awaitShare("a", 3);
-    assertTrue(other.getLock(name + "/members").holders().get(0).metadata()
-        .endsWith("pid " + ProcessHandle.current().pid()));
+    assertEquals(ProcessMetadata.describe(), other.getLock(name + "/members").holders().get(0).metadata());
     client.close();
     assertEquals(Map.of(), working);
     assertEquals(0, other.listLocks(name).count());

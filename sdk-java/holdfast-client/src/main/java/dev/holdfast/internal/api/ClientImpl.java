@@ -116,7 +116,7 @@ public final class ClientImpl implements HoldfastClient {
 
   @Override
   public Group group(String name, int partitions) {
-    return group(name, partitions, ProcessMetadata.hostAndPid());
+    return group(name, partitions, ProcessMetadata.describe());
   }
 
   @Override

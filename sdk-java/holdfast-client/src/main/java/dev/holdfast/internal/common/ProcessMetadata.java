@@ -15,18 +15,13 @@ public final class ProcessMetadata {
   }
 
   /** Describes this process, as in "billing.jar, app-1, pid 42". */
-  static String describe() {
+  public static String describe() {
     try {
       return program(System.getProperty("sun.java.command", ""), System.getProperty("java.class.path", ""))
-          + ", " + hostAndPid();
+          + ", " + truncate(host()) + ", pid " + ProcessHandle.current().pid();
     } catch (SecurityException e) {
       return "java, unknown host";
     }
-  }
-
-  /** Identifies this process, as in "app-1, pid 42". */
-  public static String hostAndPid() {
-    return truncate(host()) + ", pid " + ProcessHandle.current().pid();
   }
 
   /** Returns the JAR's file name or the main class's simple name. In {@code command}, the arguments follow it. */
