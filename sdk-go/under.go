@@ -2,6 +2,8 @@ package holdfast
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -21,7 +23,8 @@ const (
 //
 // Under renews the grant before it calls fn, and returns a [*LostError] if it has ended. Until fn returns, it
 // renews it after a third of the remaining time, or after 10s. The context of fn is cancelled if the grant is
-// lost. If fn returns nil, Under renews the grant once more, and returns a [*LostError] if it was lost.
+// lost. If fn returns nil, Under renews the grant once more, and returns a [*LostError] if it was lost. If fn
+// fails after a loss, the error wraps both that of fn and the [*LostError].
 //
 // The context of fn is in the block of the grant: a [Client.ReentrantLock] enters it, and any other acquire
 // that would wait for it returns [ErrSelfDeadlock].
@@ -35,6 +38,10 @@ func (c *Client) Under(ctx context.Context, ref GrantRef, fn func(ctx context.Co
 	}
 	defer g.giveBack()
 	if err := g.runBlock(ctx, fn); err != nil {
+		// A function that the loss has stopped usually returns only context.Canceled.
+		if lost := g.Check(); lost != nil && !errors.Is(err, lost) {
+			return fmt.Errorf("%w: %w", err, lost)
+		}
 		return err
 	}
 	// If the cluster is unreachable, the deadline still proves that the grant was held.

@@ -66,6 +66,17 @@ func TestUnder(t *testing.T) {
 		}), holdfast.ErrLost)
 	})
 
+	t.Run("reports the loss that cancelled the function", func(t *testing.T) {
+		d := detach("cancelled", holdfast.WithDetachedTTL(5*time.Second))
+		err := c.Under(ctx, d.Ref(), func(ctx context.Context, _ *holdfast.BorrowedGrant) error {
+			wantErr(t, other.Admin().RevokeGrant(ctx, d.Ref(), "test"), nil)
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		wantErr(t, err, holdfast.ErrLost)
+		wantErr(t, err, context.Canceled)
+	})
+
 	t.Run("rejects an incomplete reference", func(t *testing.T) {
 		wantErr(t, c.Under(ctx, holdfast.GrantRef{GrantID: 1}, nil), holdfast.ErrInvalidArgument)
 	})

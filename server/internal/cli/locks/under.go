@@ -53,7 +53,7 @@ func runUnder(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, re
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stopListening := cancelOnSignal(s.Signals, cancel)
-	started := false
+	started, code := false, exit.OK
 	err = client.Under(ctx, ref, func(_ context.Context, g *holdfast.BorrowedGrant) error {
 		if err := stopListening(); err != nil {
 			return err
@@ -66,7 +66,7 @@ func runUnder(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, re
 		started = true
 		f.ttl = g.Remaining() // the watchdog scales its periods to it
 		w := newWatchdog(borrowedLock{g}, tree, g.Name(), f, env.Stderr)
-		code := supervise.ExitCode(w.run(s.Signals))
+		code = supervise.ExitCode(w.run(s.Signals))
 		if w.lost {
 			code = exit.Lost
 		}
@@ -80,6 +80,8 @@ func runUnder(ctx context.Context, env *cmdutil.Env, s *supervise.Supervisor, re
 	}
 	lost, ok := errors.AsType[*holdfast.LostError](err)
 	switch {
+	case code != exit.OK:
+		return exit.With(code)
 	case !ok:
 		return err
 	case started:
