@@ -34,6 +34,12 @@ def test_reference_may_be_a_line_of_output(client: Client, other: Client, name: 
     assert other.release_detached(f"{detached.ref}\n") == 0
 
 
+def test_loss_says_that_the_grant_was_released(client: Client, other: Client, name: str) -> None:
+    ref = other.acquire_detached(name).ref
+    with pytest.raises(LostError, match="released"), client.under(ref):
+        other.release_detached(ref)
+
+
 def test_ended_grant_fails_at_either_end(client: Client, other: Client, name: str) -> None:
     ref = other.acquire_detached(name).ref
     with pytest.raises(LostError) as raised, client.under(ref):

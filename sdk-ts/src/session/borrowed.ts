@@ -81,7 +81,7 @@ export class BorrowedSession extends Session {
       hold.update(grant, stamp);
       return true;
     } catch (e) {
-      if (grantEnded(e)) hold.markEndedByServer(e.ended);
+      if (grantEnded(e)) hold.markEndedByServer(e.ended, e.message);
       else if (!deadline.signal.aborted) this.context.log.warn?.(`failed to renew ${hold.name}: ${String(e)}`);
       return false;
     } finally {

@@ -395,9 +395,9 @@ export class Hold {
    * Handles a `NOT_HOLDER` response, which often has no end reason. A grant that is still valid
    * locally cannot have expired on the server (HF-2.6), so it must have been revoked.
    */
-  markEndedByServer(ended: string): void {
+  markEndedByServer(ended: string, detail = ""): void {
     const revoked = ended === "" && this.check() === undefined;
-    this.markLost(revoked ? "revoked" : lostReasonFromName(ended), "");
+    this.markLost(revoked ? "revoked" : lostReasonFromName(ended), detail);
   }
 
   /** Notifies the watchers in a microtask, so that user code never runs during a state update. */

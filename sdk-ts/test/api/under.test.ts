@@ -82,6 +82,10 @@ test("a revocation just before the function returns fails the call, but does not
   await assert.rejects(failing, RangeError);
 });
 
+test("the loss says that another process released the grant", async () => {
+  await assert.rejects(client.under((await detached()).ref, ({ ref }) => other.releaseDetached(ref)), { message: /released/ });
+});
+
 test("a renewal reveals a loss to the function and to the locks that share its token", async () => {
   const name = uniqueName();
   const { ref } = await other.acquireDetached(name, { ttlMs: 3000 });

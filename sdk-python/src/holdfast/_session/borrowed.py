@@ -102,7 +102,7 @@ class BorrowedSession(Session):
             self.keepalive.last_error = e
             if shows_ended(e):
                 with self.lock:
-                    self.hold.mark_ended(e.ended)
+                    self.hold.mark_ended(e.ended, e.message)
             return shows_ended(e)
         with self.lock:
             self.keepalive.last_error = None

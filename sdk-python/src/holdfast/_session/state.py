@@ -399,15 +399,15 @@ class Hold:
             child.mark_lost_and_release(reason, f"its parent {self.name} was lost")
         self._remove_from_session()
 
-    def mark_ended(self, ended: str) -> None:
+    def mark_ended(self, ended: str, detail: str = "") -> None:
         """Mark the hold as lost after a NOT_HOLDER response.
 
         The server often no longer knows why the grant ended. A grant that is still valid locally
         cannot have expired (HF-2.6), so it must have been revoked.
         """
         if not ended and self.check() is None:
-            self.mark_lost(LostReason.REVOKED, "")
-        self.mark_lost(lost_reason_from_name(ended), "")
+            self.mark_lost(LostReason.REVOKED, detail)
+        self.mark_lost(lost_reason_from_name(ended), detail)
 
     def _remove_from_session(self) -> None:
         for parent in self.token_parents:
