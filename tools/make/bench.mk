@@ -56,7 +56,7 @@ bench-failover: conformance-drivers
 # Measure how soon a partition group balances, and its requests at rest. GROUP_FLAGS sets the sizes (1 minute).
 .PHONY: bench-group
 bench-group: build
-	go -C conformance build -o $(ROOT)/.bin/ ./cmd/group-bench
+	go -C conformance build -o $(ROOT)/.bin/ ./group-bench
 	.bin/group-bench $(GROUP_FLAGS)
 
 # Measure the cost of security, encryption and auditing, and the effect of a flooding tenant (7 minutes).
