@@ -93,7 +93,7 @@ func (l *Log) firstBuffer() *buffer {
 
 func (l *Log) write(buf *buffer) (_ *block, err error) {
 	f, b := &l.files, &block{header: buf.header, format: max(buf.format, firstFormat)}
-	f.compressed = s2.Encode(f.compressed[:cap(f.compressed)], buf.records)
+	f.compressed = s2.Encode(f.compressed[:cap(f.compressed)], buf.records) //nolint:staticcheck // the file format is S2
 	if f.stored, b.sizes, err = l.codec.appendBlock(f.stored[:0], b, [2][]byte{buf.filter.shrink(), f.compressed}); err != nil {
 		return nil, err
 	}
