@@ -91,6 +91,7 @@ func TestFailureUpdatesAddresses(t *testing.T) {
 				tr.rotate(failed, &apierror.Error{Reason: apierror.Unavailable})
 			}
 			time.Sleep(2 * minLookupInterval)
+			synctest.Wait()
 		}
 
 		r.set()
