@@ -19,6 +19,9 @@ import (
 // slowClose is the number of held locks from which a close has one round, because acquiring them takes seconds.
 const slowClose = 10_000
 
+// backlogTime lets the server remove the grants of a closed session (HF-2.3a). A leaked lock would outlast it.
+const backlogTime = time.Second
+
 // maxFloorCallers keeps plain HTTP, which has no retries here, from being refused by overload control.
 const maxFloorCallers = 32
 
@@ -171,6 +174,9 @@ func (s *Suite) measureOperation(ctx context.Context, b backends, workers []work
 		return err
 	}
 	held, err := b.holdfast.CountHeld(ctx)
+	for deadline := time.Now().Add(backlogTime); held > 0 && time.Now().Before(deadline); {
+		held, err = b.holdfast.CountHeld(ctx)
+	}
 	if held > 0 {
 		return fmt.Errorf("%d locks are still held after %s %d", held, operation, size)
 	}
