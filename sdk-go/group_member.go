@@ -19,7 +19,6 @@ const (
 	maxGroupDelay    = 10 * time.Second
 
 	groupPollInterval = time.Second // thaws and expiring tombstones produce no event
-	groupPageSize     = 1000
 )
 
 // member is one membership of a group, which lasts as long as its permit. The goroutine of run makes all
@@ -186,7 +185,7 @@ func (m *member) readMembers(ctx context.Context) {
 
 func (m *member) readPartitions(ctx context.Context) {
 	m.share.SetAllFree(true)
-	for lock, err := range m.c.ListLocks(ctx, m.partsName(), PageSize(groupPageSize)) {
+	for lock, err := range m.c.ListLocks(ctx, m.partsName()) {
 		if err != nil {
 			m.pause(m.retryAfter(ctx, err))
 			return

@@ -280,7 +280,7 @@ type readConfig struct {
 func Stale() ReadOption { return readOption(func(c *readConfig) { c.stale = true }) }
 
 // PageSize sets the number of entries that a listing fetches per request, from 1 to 1000 (default:
-// 100).
+// 1000).
 func PageSize(n int) ListOption { return readOption(func(c *readConfig) { c.pageSize = n }) }
 
 // FromCursor makes WatchLocks resume after the event that carried the cursor.

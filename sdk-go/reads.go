@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"context"
 	"iter"
 
@@ -10,6 +11,9 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
+
+// maxPageSize is also the default, because each page costs a round trip to a majority of the nodes.
+const maxPageSize = 1000
 
 // GetLock returns the holders, waiters and lock-delay tombstones of a lock.
 func (c *Client) GetLock(ctx context.Context, name string, opts ...ReadOption) (*LockInfo, error) {
@@ -32,7 +36,7 @@ func (c *Client) ListLocks(ctx context.Context, prefix string, opts ...ListOptio
 	cfg := configure(opts, ListOption.applyToList)
 	return paginate(func(token string) ([]LockInfo, string, error) {
 		req := &v1.ListLocksRequest{Prefix: prefix, Namespace: c.cfg.namespace, Stale: cfg.stale,
-			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
+			PageSize: uint32(cmp.Or(max(0, cfg.pageSize), maxPageSize)), PageToken: token}
 		resp, err := callSessionless(ctx, c, readCall, "list "+prefix,
 			func(ctx context.Context, svc *transport.Services) (*v1.ListLocksResponse, error) {
 				return svc.Lock().ListLocks(ctx, req)
@@ -50,7 +54,7 @@ func (c *Client) ListSessions(ctx context.Context, opts ...ListOption) iter.Seq2
 	cfg := configure(opts, ListOption.applyToList)
 	return paginate(func(token string) ([]SessionInfo, string, error) {
 		req := &v1.ListSessionsRequest{Namespace: c.cfg.namespace, Stale: cfg.stale,
-			PageSize: uint32(max(0, cfg.pageSize)), PageToken: token}
+			PageSize: uint32(cmp.Or(max(0, cfg.pageSize), maxPageSize)), PageToken: token}
 		resp, err := callSessionless(ctx, c, readCall, "list sessions",
 			func(ctx context.Context, svc *transport.Services) (*v1.ListSessionsResponse, error) {
 				return svc.Session().ListSessions(ctx, req)

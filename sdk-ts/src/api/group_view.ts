@@ -7,7 +7,6 @@ import { getLock, listLocks, watch } from "./reads.js";
 /** A change of membership applies after this much quiet, so that a deployment causes few moves. */
 const QUIET_MS = 1000;
 const MAX_DELAY_MS = 10_000;
-const PAGE_SIZE = 1000;
 const END_EVENTS: ReadonlySet<string> = new Set(["RELEASED", "EXPIRED", "REVOKED"]);
 
 /** The lock names of a group, which are the same in every SDK. */
@@ -100,7 +99,7 @@ export class GroupView {
   async listPartitions(): Promise<void> {
     const { layout, signal } = this;
     const taken = new Set<string>();
-    for await (const lock of listLocks(this.core, layout.parts, { pageSize: PAGE_SIZE, signal })) {
+    for await (const lock of listLocks(this.core, layout.parts, { signal })) {
       if (lock.holdersTotal + lock.waitersTotal + lock.tombstones.length > 0) taken.add(lock.name);
     }
     for (let partition = 0; partition < layout.partitions; partition++) {

@@ -115,7 +115,7 @@ export interface ReadOptions {
 
 /** Options for paginated reads. */
 export interface ListOptions extends ReadOptions {
-  /** The number of items per request, from 1 to 1,000. Default: 100. */
+  /** The number of items per request, from 1 to 1,000. Default: 1,000. */
   pageSize?: number | undefined;
 }
 

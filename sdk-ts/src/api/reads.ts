@@ -20,6 +20,9 @@ import type { Core } from "./core.js";
 import type { ListOptions, ReadOptions, WatchOptions } from "./options.js";
 import * as schemas from "./schemas.js";
 
+/** Also the default, because each page costs a round trip to a majority of the nodes. */
+const MAX_PAGE_SIZE = 1000;
+
 export async function getLock(core: Core, name: string, options: ReadOptions): Promise<LockInfo> {
   checkValue("name", name, STRING);
   checkOptions(options, schemas.READ);
@@ -56,7 +59,7 @@ export async function* listLocks(
   const request = create(ListLocksRequestSchema, {
     prefix,
     namespace: core.config.namespace,
-    pageSize: options.pageSize ?? 0,
+    pageSize: options.pageSize ?? MAX_PAGE_SIZE,
     stale: options.stale ?? false,
   });
   do {
@@ -75,7 +78,7 @@ export async function* listSessions(core: Core, options: ListOptions): AsyncGene
   checkOptions(options, schemas.LIST);
   const request = create(ListSessionsRequestSchema, {
     namespace: core.config.namespace,
-    pageSize: options.pageSize ?? 0,
+    pageSize: options.pageSize ?? MAX_PAGE_SIZE,
     stale: options.stale ?? false,
   });
   do {

@@ -309,7 +309,7 @@ class AsyncClient:
     ) -> AsyncIterator[LockInfo]:
         """Iterate over the locks at and below `prefix` in name order, fetching pages lazily.
 
-        A `page_size` of 0 selects the server's default. See `get_lock` for `stale`.
+        A `page_size` of 0 selects the largest, 1,000. See `get_lock` for `stale`.
         """
         pages = reads.list_locks(self._core, _strategy, prefix, page_size=page_size, stale=stale)
         return _iterate(pages)

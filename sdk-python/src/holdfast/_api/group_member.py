@@ -31,7 +31,6 @@ from .workers import Worker, cancelled_by, run_block
 QUIET_PERIOD = 1.0  # seconds without a change of membership, after which the changes apply
 MAX_CHANGE_DELAY = 10.0  # seconds after which they apply anyway
 POLL_INTERVAL = 1.0  # seconds; thaws and expiring tombstones produce no event
-PAGE_SIZE = 1000
 _GRANT_EVENTS = ("GRANTED", "RELEASED", "EXPIRED", "REVOKED")
 
 
@@ -166,7 +165,7 @@ class Member:
             self._core,
             self._strategy,
             self._layout.parts,
-            page_size=PAGE_SIZE,
+            page_size=0,
             stale=False,
             cancel=self._leaving._latch,
         )

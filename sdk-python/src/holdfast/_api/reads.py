@@ -25,6 +25,7 @@ from .._types import Explanation, LockEvent, LockInfo, SessionInfo
 from .core import Core
 from .options import Cancel
 
+MAX_PAGE_SIZE = 1000  # also the default: each page costs a round trip to a majority of the nodes
 MAX_BUFFERED_EVENTS = 1024  # unread events at which a watch applies backpressure
 
 
@@ -90,7 +91,7 @@ def list_locks(
         request = lock_pb.ListLocksRequest(
             prefix=prefix,
             namespace=core.config.namespace,
-            page_size=page_size,
+            page_size=page_size or MAX_PAGE_SIZE,
             page_token=token,
             stale=stale,
         )
@@ -109,7 +110,10 @@ def list_sessions(
 ) -> Paginator[SessionInfo]:
     async def fetch(token: str) -> tuple[Sequence[SessionInfo], str]:
         request = session_pb.ListSessionsRequest(
-            namespace=core.config.namespace, page_size=page_size, page_token=token, stale=stale
+            namespace=core.config.namespace,
+            page_size=page_size or MAX_PAGE_SIZE,
+            page_token=token,
+            stale=stale,
         )
 
         def rpc(stubs: Stubs) -> Any:

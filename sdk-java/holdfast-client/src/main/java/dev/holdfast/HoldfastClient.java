@@ -326,7 +326,7 @@ public interface HoldfastClient extends AutoCloseable {
    * Like {@link #listLocks(String)}, with paging and consistency options.
    *
    * @param prefix the name prefix, or an empty string for all locks
-   * @param pageSize locks per request, from 1 to 1,000, or 0 for the default of 100
+   * @param pageSize locks per request, from 1 to 1,000, or 0 for 1,000
    * @param stale whether to read the node's local state, which may lag but needs no quorum
    * @return the locks
    */

@@ -21,7 +21,6 @@ final class GroupView implements AutoCloseable {
   private static final long QUIET_PERIOD = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_DELAY = TimeUnit.SECONDS.toNanos(10);
   private static final long POLL_INTERVAL = TimeUnit.SECONDS.toNanos(1);
-  private static final int PAGE_SIZE = 1000;
 
   /** The partitions that seem to be free. */
   final Set<Integer> candidates = new HashSet<>();
@@ -132,7 +131,7 @@ final class GroupView implements AutoCloseable {
       return;
     }
     try {
-      Set<Integer> taken = reads.locks(group.partsName, PAGE_SIZE, false)
+      Set<Integer> taken = reads.locks(group.partsName, Reads.MAX_PAGE_SIZE, false)
           .filter(lock -> lock.holdersTotal() + lock.waitersTotal() + lock.tombstones().size() > 0)
           .map(lock -> group.partitionOf(lock.name())).collect(Collectors.toSet());
       candidates.clear();

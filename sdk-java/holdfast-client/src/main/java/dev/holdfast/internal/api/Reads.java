@@ -26,6 +26,9 @@ import java.util.stream.StreamSupport;
 
 /** Read-only calls: lock state, listings and wait explanations. */
 final class Reads {
+  /** Also the default, because each page costs a round trip to a majority of the nodes. */
+  static final int MAX_PAGE_SIZE = 1000;
+
   private final ClientCore core;
 
   Reads(ClientCore core) {
@@ -74,7 +77,7 @@ final class Reads {
 
   private ListLocksRequest listLocks(String prefix, int pageSize, boolean stale, String token) {
     return ListLocksRequest.newBuilder().setPrefix(prefix).setNamespace(core.config.namespace)
-        .setPageSize(pageSize).setStale(stale).setPageToken(token).build();
+        .setPageSize(pageSize == 0 ? MAX_PAGE_SIZE : pageSize).setStale(stale).setPageToken(token).build();
   }
 
   private static Page<LockInfo> toLockPage(ListLocksResponse response) {
@@ -90,7 +93,8 @@ final class Reads {
   // Sessions.
 
   private ListSessionsRequest listSessions(String token) {
-    return ListSessionsRequest.newBuilder().setNamespace(core.config.namespace).setPageToken(token).build();
+    return ListSessionsRequest.newBuilder().setNamespace(core.config.namespace)
+        .setPageSize(MAX_PAGE_SIZE).setPageToken(token).build();
   }
 
   private static Page<SessionInfo> toSessionPage(ListSessionsResponse response) {
