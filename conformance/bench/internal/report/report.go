@@ -86,7 +86,7 @@ func (p page) Conditions() []string {
 	conditions := p.group(func(s results.Section) []string {
 		m := s.Machine
 		return []string{
-			fmt.Sprintf("Commit `%s`, measured on %s with `-rounds %d -window %gs`", s.Commit, s.Date, s.Rounds, s.Window),
+			fmt.Sprintf("Commit `%s`, with `-rounds %d -window %gs`", s.Commit, s.Rounds, s.Window),
 			fmt.Sprintf("%d cores of %s, %s MiB, Linux %s, %s, Go %s", m.Cores, m.CPU, exact(m.MemoryMiB), m.Kernel, m.Filesystem, m.Go),
 		}
 	})
