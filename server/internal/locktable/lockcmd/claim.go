@@ -60,10 +60,11 @@ func ExpandClaims(buf, named []Claim) []Claim {
 	joined := all[:0]
 	for _, c := range all {
 		if n := len(joined); n > 0 && joined[n-1].Name == c.Name {
-			joined[n-1].Mode = joined[n-1].Mode.Join(c.Mode)
-			if c.Take > 0 {
-				joined[n-1].Permits, joined[n-1].Take = c.Permits, c.Take
+			mode := joined[n-1].Mode.Join(c.Mode)
+			if c.TakesPermits() {
+				joined[n-1] = c
 			}
+			joined[n-1].Mode = mode
 		} else {
 			joined = append(joined, c)
 		}
