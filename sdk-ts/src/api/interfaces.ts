@@ -320,6 +320,11 @@ export interface AcquireOptions extends Omit<ConvertOptions, "parent"> {
   minHoldMs?: number | undefined;
   /** Dispatches `releaserequested` when another owner waits for the lock. Re-entry ignores it (HF-11.27). Default: false. */
   notifyContention?: boolean | undefined;
+  /**
+   * Keeps the grant for up to 1 s after its release, and gives it to this client's next caller without a request.
+   * Reuse repeats the fencing token, and a crash blocks the name for the session's TTL. Default: false.
+   */
+  cached?: boolean | undefined;
   /** Makes the acquire part of a declared job (HF-11.28). Default: that of its parents or the enclosing `Declaration.run`. */
   declaration?: Declaration | undefined;
   /** How long the names stay unavailable if the grant ends without a clean release, up to 60 s. Default: 0. */

@@ -64,6 +64,7 @@ export const ACQUIRE: Schema<AcquireOptions> = {
   maxHoldMs: MILLISECONDS,
   minHoldMs: MILLISECONDS,
   notifyContention: BOOLEAN,
+  cached: BOOLEAN,
   declaration: withMethods("the result of client.declare()", "run"),
   lockDelayMs: MILLISECONDS,
   background: BOOLEAN,
