@@ -74,6 +74,10 @@ class AcquireOptions(TypedDict, total=False):
       for them, but excludes their other children. It raises `LostError` if one is lost before the
       grant. Not allowed with `owner`.
     - `owner`: share locks with every acquire that passes the same `Owner`. Default: a new owner.
+    - `cached`: keep the grant for up to a second after the release, and give it to this client's
+      next caller without a request. The server recalls it when anyone else wants the lock. Reuse
+      repeats the fencing token, and a crash blocks the name for the TTL even if the lock was
+      released. Default: False.
     - `metadata`: text that appears in lock listings, up to 4 KiB.
     - `cancel`: a `Cancel` token that aborts the wait.
     """
@@ -89,6 +93,7 @@ class AcquireOptions(TypedDict, total=False):
     background: bool
     parent: HandleBase | None
     owner: Owner | None
+    cached: bool
     metadata: str
     cancel: Cancel | None
 

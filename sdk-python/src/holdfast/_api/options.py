@@ -146,6 +146,7 @@ class Options(RequestOptions):
     reentrant: bool = False  # set by `rlock`, and not a keyword option
     cancel_on_loss: bool = False
     background: bool = False
+    cached: bool = False
     cancel: Cancel | None = None
     owner: Owner | None = None
     parent: ParentHandle | None = None
