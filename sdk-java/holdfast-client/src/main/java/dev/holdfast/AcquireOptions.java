@@ -7,6 +7,7 @@ import java.util.Optional;
 /** Options for an acquire. Immutable and thread-safe; each setter returns a copy. */
 public final class AcquireOptions {
   private static final AcquireOptions DEFAULTS = new AcquireOptions(new Values());
+  private static final AcquireOptions CACHED = DEFAULTS.with(c -> c.cached = true);
 
   private final Values values;
 
@@ -22,6 +23,7 @@ public final class AcquireOptions {
     Duration maxHold;
     Duration minHold;
     boolean notifyContention;
+    boolean cached;
     Declaration declaration;
     Duration lockDelay = Duration.ZERO;
     DeadlockAction onDeadlock = DeadlockAction.ABORT_WAIT;
@@ -117,6 +119,29 @@ public final class AcquireOptions {
    */
   public AcquireOptions notifyContention(boolean notify) {
     return with(c -> c.notifyContention = notify);
+  }
+
+  /**
+   * Keeps the grant after its release, for up to 1 s after it was requested, and gives it to this client's next
+   * acquire of the same claims and metadata without a request. The server recalls it as soon as anyone else wants the
+   * lock (HF-32.11).
+   *
+   * <p>This has two costs. Uses of one grant have the same fencing token, so it fences other processes but not earlier
+   * uses in this one. And if the process crashes or pauses, a lock that it has just released stays blocked for up to
+   * the session's TTL.
+   *
+   * <p>The option has no effect on an acquire that is nested in another lock, or that has an owner, a priority, a
+   * lease, a maximum or minimum hold, a lock delay, permits, a declaration or {@link #notifyContention(boolean)}
+   * (HF-32.10).
+   *
+   * @param cached whether to enable the option (default: false)
+   * @return a copy with the option set
+   */
+  public AcquireOptions cached(boolean cached) {
+    if (this == DEFAULTS || this == CACHED) { // a detached acquire recognizes the defaults by identity
+      return cached ? CACHED : DEFAULTS;
+    }
+    return cached == values.cached ? this : with(c -> c.cached = cached);
   }
 
   /**
@@ -238,6 +263,11 @@ public final class AcquireOptions {
   /** {@return whether a waiter causes a release request} */
   public boolean notifyContention() {
     return values.notifyContention;
+  }
+
+  /** {@return whether the grant may be kept for the client's next acquire} */
+  public boolean cached() {
+    return values.cached;
   }
 
   /** {@return the explicit declaration, if set} */
