@@ -269,7 +269,7 @@ class Deadlines(Message[_DeadlinesFields]):
         lease_ms: int
         max_hold_ms: int
 
-_GrantFields: TypeAlias = Literal["id", "token", "claims", "depth", "deadlines", "expires_in", "release_requested"]
+_GrantFields: TypeAlias = Literal["id", "token", "claims", "depth", "deadlines", "expires_in", "release_requested", "cached"]
 
 class Grant(Message[_GrantFields]):
     """
@@ -325,9 +325,16 @@ class Grant(Message[_GrantFields]):
             ```proto
             optional holdfast.v1.ReleaseNotice release_requested = 7;
             ```
+        cached:
+            True while the grant is marked as cached: its client may be keeping it between uses, and gives it
+            up when asked. A renewal or conversion clears the mark (HF-32.1, HF-32.3).
+
+            ```proto
+            bool cached = 8;
+            ```
     """
 
-    __slots__ = ("id", "token", "claims", "depth", "deadlines", "expires_in", "release_requested")
+    __slots__ = ("id", "token", "claims", "depth", "deadlines", "expires_in", "release_requested", "cached")
 
     if TYPE_CHECKING:
 
@@ -341,6 +348,7 @@ class Grant(Message[_GrantFields]):
             deadlines: Deadlines | None = None,
             expires_in: Duration | None = None,
             release_requested: ReleaseNotice | None = None,
+            cached: bool = False,
         ) -> None:
             pass
 
@@ -351,6 +359,7 @@ class Grant(Message[_GrantFields]):
         deadlines: Deadlines | None
         expires_in: Duration | None
         release_requested: ReleaseNotice | None
+        cached: bool
 
 _ReleaseNoticeFields: TypeAlias = Literal["cause", "reason", "deadline_ms"]
 
@@ -839,7 +848,8 @@ class Outcome(Enum):
             ```
         SUSPENDED:
             The request could not be granted within its wait limit, although no other client is known to
-            have the lock: the service holds it back because of a freeze, a move or a recovery (HF-4.14).
+            have the lock: the service holds it back because of a freeze, a move or a recovery (HF-4.14),
+            or is recalling a cached grant (HF-32.4).
             Do not skip work on the assumption that another client does it. See `detail` and `retry_after`.
 
             ```proto
@@ -964,7 +974,8 @@ class ReleaseCause(Enum):
             RELEASE_CAUSE_UNSPECIFIED = 0
             ```
         CONTENTION:
-            Another owner waited for a grant that was acquired with `notify_contention`.
+            Another owner waited for a grant that was acquired with `notify_contention`, or wants a
+            cached grant (HF-32.2).
 
             ```proto
             RELEASE_CAUSE_CONTENTION = 1
@@ -1095,7 +1106,7 @@ class BlockerKind(Enum):
 
 
 _DESC = file_desc(
-    b'\n\x17holdfast/v1/types.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto"\xa2\x01\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n\x08numbered\x18\x05 \x01(\x08R\x08numbered\x12\x14\n\x05slots\x18\x06 \x03(\rR\x05slots"N\n\x05Stamp\x12\x14\n\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n\x07time_ms\x18\x03 \x01(\x03R\x06timeMs"\x9c\x01\n\nClusterRef\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n\x06leader\x18\x03 \x01(\tR\x06leader\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x12preferred_endpoint\x18\x05 \x01(\tR\x11preferredEndpoint"e\n\tDeadlines\x12\x1d\n\nsession_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n\x08lease_ms\x18\x02 \x01(\x03R\x07leaseMs\x12\x1e\n\x0bmax_hold_ms\x18\x03 \x01(\x03R\tmaxHoldMs"\xa8\x02\n\x05Grant\x12\x0e\n\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x14\n\x05depth\x18\x04 \x01(\rR\x05depth\x124\n\tdeadlines\x18\x05 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x128\n\nexpires_in\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12G\n\x11release_requested\x18\x07 \x01(\x0b2\x1a.holdfast.v1.ReleaseNoticeR\x10releaseRequested"y\n\rReleaseNotice\x12/\n\x05cause\x18\x01 \x01(\x0e2\x19.holdfast.v1.ReleaseCauseR\x05cause\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n\x0bdeadline_ms\x18\x03 \x01(\x03R\ndeadlineMs"\x83\x01\n\x06Freeze\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tprincipal\x18\x03 \x01(\tR\tprincipal\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age"\xc7\x02\n\x07Blocker\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12,\n\x04kind\x18\x03 \x01(\x0e2\x18.holdfast.v1.BlockerKindR\x04kind\x12\x1d\n\nsession_id\x18\x04 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x05 \x01(\tR\x05owner\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x12\n\x04take\x18\x14 \x01(\rR\x04take\x12\x16\n\x06reason\x18\x08 \x01(\tR\x06reason\x128\n\nexpires_in\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"\xe3\x01\n\tCycleStep\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x1c\n\tprincipal\x18\x06 \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\x07 \x01(\tR\x0fsessionMetadata"5\n\x05Cycle\x12,\n\x05steps\x18\x01 \x03(\x0b2\x16.holdfast.v1.CycleStepR\x05steps*\x9f\x01\n\x04Mode\x12\x14\n\x10MODE_UNSPECIFIED\x10\x00\x12\x19\n\x15MODE_INTENTION_SHARED\x10\x01\x12\x1c\n\x18MODE_INTENTION_EXCLUSIVE\x10\x02\x12\x0f\n\x0bMODE_SHARED\x10\x03\x12#\n\x1fMODE_SHARED_INTENTION_EXCLUSIVE\x10\x04\x12\x12\n\x0eMODE_EXCLUSIVE\x10\x05*t\n\x0eDeadlockAction\x12\x1f\n\x1bDEADLOCK_ACTION_UNSPECIFIED\x10\x00\x12\x1e\n\x1aDEADLOCK_ACTION_ABORT_WAIT\x10\x01\x12!\n\x1dDEADLOCK_ACTION_RELEASE_OWNER\x10\x02*\xf8\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n\x0fOUTCOME_GRANTED\x10\x01\x12\x12\n\x0eOUTCOME_QUEUED\x10\x02\x12\x10\n\x0cOUTCOME_HELD\x10\x03\x12\x1e\n\x1aOUTCOME_WAIT_LIMIT_REACHED\x10\x04\x12\x15\n\x11OUTCOME_CANCELLED\x10\x05\x12\x1b\n\x17OUTCOME_DEADLOCK_VICTIM\x10\x06\x12\x19\n\x15OUTCOME_SESSION_ENDED\x10\x07\x12\x13\n\x0fOUTCOME_REVOKED\x10\x08\x12\x15\n\x11OUTCOME_SUSPENDED\x10\t*\xb7\x02\n\tEndReason\x12\x1a\n\x16END_REASON_UNSPECIFIED\x10\x00\x12\x17\n\x13END_REASON_RELEASED\x10\x01\x12\x15\n\x11END_REASON_CLOSED\x10\x02\x12\x18\n\x14END_REASON_ABANDONED\x10\x03\x12\x1e\n\x1aEND_REASON_SESSION_EXPIRED\x10\x04\x12\x1c\n\x18END_REASON_LEASE_EXPIRED\x10\x05\x12\x1f\n\x1bEND_REASON_MAX_HOLD_REACHED\x10\x06\x12\x16\n\x12END_REASON_REVOKED\x10\x07\x12\x1e\n\x1aEND_REASON_DEADLOCK_VICTIM\x10\x08\x12\x17\n\x13END_REASON_RESTORED\x10\t\x12\x14\n\x10END_REASON_MOVED\x10\n*g\n\x0cReleaseCause\x12\x1d\n\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x1c\n\x18RELEASE_CAUSE_CONTENTION\x10\x01\x12\x1a\n\x16RELEASE_CAUSE_OPERATOR\x10\x02*\x94\x01\n\nGraceCause\x12\x1b\n\x17GRACE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n\x14GRACE_CAUSE_RECOVERY\x10\x01\x12\x1b\n\x17GRACE_CAUSE_NEW_CLUSTER\x10\x02\x12\x1a\n\x16GRACE_CAUSE_LOST_WRITE\x10\x03\x12\x16\n\x12GRACE_CAUSE_REVERT\x10\x04*\xcf\x01\n\x0bBlockerKind\x12\x1c\n\x18BLOCKER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x1a\n\x16BLOCKER_KIND_TOMBSTONE\x10\x02\x12\x1c\n\x18BLOCKER_KIND_DECLARATION\x10\n\x12\x17\n\x13BLOCKER_KIND_WAITER\x10\x03\x12\x17\n\x13BLOCKER_KIND_FREEZE\x10\x04\x12\x1d\n\x19BLOCKER_KIND_GRACE_PERIOD\x10\x05BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
+    b'\n\x17holdfast/v1/types.proto\x12\x0bholdfast.v1\x1a\x1egoogle/protobuf/duration.proto"\xa2\x01\n\x05Claim\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x18\n\x07permits\x18\x03 \x01(\rR\x07permits\x12\x12\n\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n\x08numbered\x18\x05 \x01(\x08R\x08numbered\x12\x14\n\x05slots\x18\x06 \x03(\rR\x05slots"N\n\x05Stamp\x12\x14\n\x05index\x18\x01 \x01(\x04R\x05index\x12\x16\n\x06offset\x18\x02 \x01(\rR\x06offset\x12\x17\n\x07time_ms\x18\x03 \x01(\x03R\x06timeMs"\x9c\x01\n\nClusterRef\x12\x1d\n\ncluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n\x05epoch\x18\x02 \x01(\rR\x05epoch\x12\x16\n\x06leader\x18\x03 \x01(\tR\x06leader\x12\x12\n\x04term\x18\x04 \x01(\x04R\x04term\x12-\n\x12preferred_endpoint\x18\x05 \x01(\tR\x11preferredEndpoint"e\n\tDeadlines\x12\x1d\n\nsession_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n\x08lease_ms\x18\x02 \x01(\x03R\x07leaseMs\x12\x1e\n\x0bmax_hold_ms\x18\x03 \x01(\x03R\tmaxHoldMs"\xc0\x02\n\x05Grant\x12\x0e\n\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n\x05token\x18\x02 \x01(\x03R\x05token\x12*\n\x06claims\x18\x03 \x03(\x0b2\x12.holdfast.v1.ClaimR\x06claims\x12\x14\n\x05depth\x18\x04 \x01(\rR\x05depth\x124\n\tdeadlines\x18\x05 \x01(\x0b2\x16.holdfast.v1.DeadlinesR\tdeadlines\x128\n\nexpires_in\x18\x06 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn\x12G\n\x11release_requested\x18\x07 \x01(\x0b2\x1a.holdfast.v1.ReleaseNoticeR\x10releaseRequested\x12\x16\n\x06cached\x18\x08 \x01(\x08R\x06cached"y\n\rReleaseNotice\x12/\n\x05cause\x18\x01 \x01(\x0e2\x19.holdfast.v1.ReleaseCauseR\x05cause\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n\x0bdeadline_ms\x18\x03 \x01(\x03R\ndeadlineMs"\x83\x01\n\x06Freeze\x12\x16\n\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n\tprincipal\x18\x03 \x01(\tR\tprincipal\x12+\n\x03age\x18\x04 \x01(\x0b2\x19.google.protobuf.DurationR\x03age"\xc7\x02\n\x07Blocker\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12%\n\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12,\n\x04kind\x18\x03 \x01(\x0e2\x18.holdfast.v1.BlockerKindR\x04kind\x12\x1d\n\nsession_id\x18\x04 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x05 \x01(\tR\x05owner\x12\x19\n\x08grant_id\x18\x06 \x01(\x03R\x07grantId\x12\x1d\n\nrequest_id\x18\x07 \x01(\x04R\trequestId\x12\x12\n\x04take\x18\x14 \x01(\rR\x04take\x12\x16\n\x06reason\x18\x08 \x01(\tR\x06reason\x128\n\nexpires_in\x18\x17 \x01(\x0b2\x19.google.protobuf.DurationR\texpiresIn"\xe3\x01\n\tCycleStep\x12\x1d\n\nsession_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n\x05owner\x18\x02 \x01(\tR\x05owner\x12\x12\n\x04name\x18\x03 \x01(\tR\x04name\x12%\n\x04mode\x18\x04 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12\x1d\n\nrequest_id\x18\x05 \x01(\x04R\trequestId\x12\x1c\n\tprincipal\x18\x06 \x01(\tR\tprincipal\x12)\n\x10session_metadata\x18\x07 \x01(\tR\x0fsessionMetadata"5\n\x05Cycle\x12,\n\x05steps\x18\x01 \x03(\x0b2\x16.holdfast.v1.CycleStepR\x05steps*\x9f\x01\n\x04Mode\x12\x14\n\x10MODE_UNSPECIFIED\x10\x00\x12\x19\n\x15MODE_INTENTION_SHARED\x10\x01\x12\x1c\n\x18MODE_INTENTION_EXCLUSIVE\x10\x02\x12\x0f\n\x0bMODE_SHARED\x10\x03\x12#\n\x1fMODE_SHARED_INTENTION_EXCLUSIVE\x10\x04\x12\x12\n\x0eMODE_EXCLUSIVE\x10\x05*t\n\x0eDeadlockAction\x12\x1f\n\x1bDEADLOCK_ACTION_UNSPECIFIED\x10\x00\x12\x1e\n\x1aDEADLOCK_ACTION_ABORT_WAIT\x10\x01\x12!\n\x1dDEADLOCK_ACTION_RELEASE_OWNER\x10\x02*\xf8\x01\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x13\n\x0fOUTCOME_GRANTED\x10\x01\x12\x12\n\x0eOUTCOME_QUEUED\x10\x02\x12\x10\n\x0cOUTCOME_HELD\x10\x03\x12\x1e\n\x1aOUTCOME_WAIT_LIMIT_REACHED\x10\x04\x12\x15\n\x11OUTCOME_CANCELLED\x10\x05\x12\x1b\n\x17OUTCOME_DEADLOCK_VICTIM\x10\x06\x12\x19\n\x15OUTCOME_SESSION_ENDED\x10\x07\x12\x13\n\x0fOUTCOME_REVOKED\x10\x08\x12\x15\n\x11OUTCOME_SUSPENDED\x10\t*\xb7\x02\n\tEndReason\x12\x1a\n\x16END_REASON_UNSPECIFIED\x10\x00\x12\x17\n\x13END_REASON_RELEASED\x10\x01\x12\x15\n\x11END_REASON_CLOSED\x10\x02\x12\x18\n\x14END_REASON_ABANDONED\x10\x03\x12\x1e\n\x1aEND_REASON_SESSION_EXPIRED\x10\x04\x12\x1c\n\x18END_REASON_LEASE_EXPIRED\x10\x05\x12\x1f\n\x1bEND_REASON_MAX_HOLD_REACHED\x10\x06\x12\x16\n\x12END_REASON_REVOKED\x10\x07\x12\x1e\n\x1aEND_REASON_DEADLOCK_VICTIM\x10\x08\x12\x17\n\x13END_REASON_RESTORED\x10\t\x12\x14\n\x10END_REASON_MOVED\x10\n*g\n\x0cReleaseCause\x12\x1d\n\x19RELEASE_CAUSE_UNSPECIFIED\x10\x00\x12\x1c\n\x18RELEASE_CAUSE_CONTENTION\x10\x01\x12\x1a\n\x16RELEASE_CAUSE_OPERATOR\x10\x02*\x94\x01\n\nGraceCause\x12\x1b\n\x17GRACE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n\x14GRACE_CAUSE_RECOVERY\x10\x01\x12\x1b\n\x17GRACE_CAUSE_NEW_CLUSTER\x10\x02\x12\x1a\n\x16GRACE_CAUSE_LOST_WRITE\x10\x03\x12\x16\n\x12GRACE_CAUSE_REVERT\x10\x04*\xcf\x01\n\x0bBlockerKind\x12\x1c\n\x18BLOCKER_KIND_UNSPECIFIED\x10\x00\x12\x17\n\x13BLOCKER_KIND_HOLDER\x10\x01\x12\x1a\n\x16BLOCKER_KIND_TOMBSTONE\x10\x02\x12\x1c\n\x18BLOCKER_KIND_DECLARATION\x10\n\x12\x17\n\x13BLOCKER_KIND_WAITER\x10\x03\x12\x17\n\x13BLOCKER_KIND_FREEZE\x10\x04\x12\x1d\n\x19BLOCKER_KIND_GRACE_PERIOD\x10\x05BFZDgithub.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1;holdfastv1b\x06proto3',
     [
         duration_pb.desc(),
     ],
