@@ -640,7 +640,11 @@ type AcquireRequest struct {
 	// Grants that the caller keeps while it waits but does not enter (HF-5.5). They count in deadlock
 	// detection as `parents` do. A request that would wait for one of them fails with SELF_DEADLOCK.
 	// At most 256, together with `parents`. Grants that are no longer held are ignored.
-	Enclosing     []*GrantRef `protobuf:"bytes,22,rep,name=enclosing,proto3" json:"enclosing,omitempty"`
+	Enclosing []*GrantRef `protobuf:"bytes,22,rep,name=enclosing,proto3" json:"enclosing,omitempty"`
+	// If true, the client would like to keep the grant between uses. `Grant.cached` says whether it may.
+	// The client must then answer a release request at once, with `Release` if the grant is idle and
+	// with `Renew` if it is in use (HF-32.1). Ignored without a session. Default: false.
+	Cached        bool `protobuf:"varint,23,opt,name=cached,proto3" json:"cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -864,6 +868,13 @@ func (x *AcquireRequest) GetEnclosing() []*GrantRef {
 	return nil
 }
 
+func (x *AcquireRequest) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
+}
+
 // Declaration states the most that one job will hold at a time (HF-29.5). The job sends the same
 // declaration with each of its acquires, whatever their owners and sessions. No call opens or closes
 // it: it is active while it has a grant or a waiting request. A conversion belongs to the declaration
@@ -1014,7 +1025,10 @@ type AcquireResponse struct {
 	// `ExecuteResponse.cluster`.
 	Cluster *ClusterRef `protobuf:"bytes,12,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
-	RetryAfter    *durationpb.Duration `protobuf:"bytes,13,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	RetryAfter *durationpb.Duration `protobuf:"bytes,13,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	// For SUSPENDED, true if only cached grants are in the way. Their holders have been asked to give
+	// them up, so a retry with a new request ID may succeed within milliseconds (HF-32.4).
+	Recalling     bool `protobuf:"varint,14,opt,name=recalling,proto3" json:"recalling,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1138,6 +1152,13 @@ func (x *AcquireResponse) GetRetryAfter() *durationpb.Duration {
 		return x.RetryAfter
 	}
 	return nil
+}
+
+func (x *AcquireResponse) GetRecalling() bool {
+	if x != nil {
+		return x.Recalling
+	}
+	return false
 }
 
 // ReleaseRequest identifies the grant to release.
@@ -1492,7 +1513,10 @@ type ConvertResponse struct {
 	// `ExecuteResponse.cluster`.
 	Cluster *ClusterRef `protobuf:"bytes,11,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
-	RetryAfter    *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	RetryAfter *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	// For SUSPENDED, true if only cached grants are in the way. Their holders have been asked to give
+	// them up, so a retry with a new request ID may succeed within milliseconds (HF-32.4).
+	Recalling     bool `protobuf:"varint,13,opt,name=recalling,proto3" json:"recalling,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1609,6 +1633,13 @@ func (x *ConvertResponse) GetRetryAfter() *durationpb.Duration {
 		return x.RetryAfter
 	}
 	return nil
+}
+
+func (x *ConvertResponse) GetRecalling() bool {
+	if x != nil {
+		return x.Recalling
+	}
+	return false
 }
 
 // RenewRequest identifies the grant whose lease is renewed.
@@ -2934,8 +2965,10 @@ type WatchLocksResponse struct {
 	ParentGrantIds []int64 `protobuf:"varint,15,rep,packed,name=parent_grant_ids,json=parentGrantIds,proto3" json:"parent_grant_ids,omitempty"`
 	// For CONVERTED, true if the grant's metadata has changed instead of a claim (HF-5.7).
 	MetadataChanged bool `protobuf:"varint,16,opt,name=metadata_changed,json=metadataChanged,proto3" json:"metadata_changed,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// True if the affected grant is or was marked as cached, so that it may cover many uses (HF-32.7).
+	Cached        bool `protobuf:"varint,17,opt,name=cached,proto3" json:"cached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchLocksResponse) Reset() {
@@ -3076,6 +3109,13 @@ func (x *WatchLocksResponse) GetParentGrantIds() []int64 {
 func (x *WatchLocksResponse) GetMetadataChanged() bool {
 	if x != nil {
 		return x.MetadataChanged
+	}
+	return false
+}
+
+func (x *WatchLocksResponse) GetCached() bool {
+	if x != nil {
+		return x.Cached
 	}
 	return false
 }
@@ -3430,7 +3470,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\aconvert\x18\x04 \x01(\v2\x1c.holdfast.v1.ConvertResponseH\x00R\aconvert\x122\n" +
 	"\x05renew\x18\x05 \x01(\v2\x1a.holdfast.v1.RenewResponseH\x00R\x05renew\x125\n" +
 	"\x06cancel\x18\x06 \x01(\v2\x1b.holdfast.v1.CancelResponseH\x00R\x06cancelB\b\n" +
-	"\x06result\"\x9e\b\n" +
+	"\x06result\"\xb6\b\n" +
 	"\x0eAcquireRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12*\n" +
@@ -3463,7 +3503,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\aparents\x18\x13 \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\x124\n" +
 	"\bmin_hold\x18\x14 \x01(\v2\x19.google.protobuf.DurationR\aminHold\x12+\n" +
 	"\x11notify_contention\x18\x15 \x01(\bR\x10notifyContention\x123\n" +
-	"\tenclosing\x18\x16 \x03(\v2\x15.holdfast.v1.GrantRefR\tenclosingB\f\n" +
+	"\tenclosing\x18\x16 \x03(\v2\x15.holdfast.v1.GrantRefR\tenclosing\x12\x16\n" +
+	"\x06cached\x18\x17 \x01(\bR\x06cachedB\f\n" +
 	"\n" +
 	"_reentrant\"I\n" +
 	"\vDeclaration\x12\x0e\n" +
@@ -3472,7 +3513,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bGrantRef\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
-	"session_id\x18\x02 \x01(\x04R\tsessionId\"\xa9\x04\n" +
+	"session_id\x18\x02 \x01(\x04R\tsessionId\"\xc7\x04\n" +
 	"\x0fAcquireResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12\x1d\n" +
 	"\n" +
@@ -3490,7 +3531,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"firstIndex\x121\n" +
 	"\acluster\x18\f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\r \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xc3\x01\n" +
+	"retryAfter\x12\x1c\n" +
+	"\trecalling\x18\x0e \x01(\bR\trecalling\"\xc3\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3522,7 +3564,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	" \x01(\x0e2\x1b.holdfast.v1.DeadlockActionR\n" +
 	"onDeadlock\x12/\n" +
 	"\aparents\x18\v \x03(\v2\x15.holdfast.v1.GrantRefR\aparents\x12\x1c\n" +
-	"\tnamespace\x18\f \x01(\tR\tnamespace\"\x8a\x04\n" +
+	"\tnamespace\x18\f \x01(\tR\tnamespace\"\xa8\x04\n" +
 	"\x0fConvertResponse\x12.\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x14.holdfast.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x05grant\x18\x02 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12\x1a\n" +
@@ -3538,7 +3580,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"firstIndex\x121\n" +
 	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\xd5\x02\n" +
+	"retryAfter\x12\x1c\n" +
+	"\trecalling\x18\r \x01(\bR\trecalling\"\xd5\x02\n" +
 	"\fRenewRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3656,7 +3699,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x11WatchLocksRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\xdf\x04\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\"\xf7\x04\n" +
 	"\x12WatchLocksResponse\x12.\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1a.holdfast.v1.LockEventKindR\x04kind\x12*\n" +
 	"\x06claims\x18\x02 \x03(\v2\x12.holdfast.v1.ClaimR\x06claims\x12\x1d\n" +
@@ -3676,7 +3719,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\x06cursor\x18\r \x01(\tR\x06cursor\x121\n" +
 	"\acluster\x18\x0e \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12(\n" +
 	"\x10parent_grant_ids\x18\x0f \x03(\x03R\x0eparentGrantIds\x12)\n" +
-	"\x10metadata_changed\x18\x10 \x01(\bR\x0fmetadataChanged\"\x9a\x01\n" +
+	"\x10metadata_changed\x18\x10 \x01(\bR\x0fmetadataChanged\x12\x16\n" +
+	"\x06cached\x18\x11 \x01(\bR\x06cached\"\x9a\x01\n" +
 	"\x12ExplainWaitRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +

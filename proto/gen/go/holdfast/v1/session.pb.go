@@ -861,7 +861,10 @@ type EventsResponse struct {
 	// For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
 	RetryAfter *durationpb.Duration `protobuf:"bytes,12,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	// For OUTCOME, set if the request has failed with an error. The outcome is then REVOKED (HF-4.15).
-	Error         *Error `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
+	Error *Error `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`
+	// For SUSPENDED, true if only cached grants are in the way. Their holders have been asked to give
+	// them up, so a retry with a new request ID may succeed within milliseconds (HF-32.4).
+	Recalling     bool `protobuf:"varint,14,opt,name=recalling,proto3" json:"recalling,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -987,6 +990,13 @@ func (x *EventsResponse) GetError() *Error {
 	return nil
 }
 
+func (x *EventsResponse) GetRecalling() bool {
+	if x != nil {
+		return x.Recalling
+	}
+	return false
+}
+
 var File_holdfast_v1_session_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_session_proto_rawDesc = "" +
@@ -1049,7 +1059,7 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\rEventsRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xbd\x04\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xdb\x04\n" +
 	"\x0eEventsResponse\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.holdfast.v1.SessionEventKindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -1066,7 +1076,8 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\acluster\x18\v \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\f \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"retryAfter\x12(\n" +
-	"\x05error\x18\r \x01(\v2\x12.holdfast.v1.ErrorR\x05error*\xd9\x01\n" +
+	"\x05error\x18\r \x01(\v2\x12.holdfast.v1.ErrorR\x05error\x12\x1c\n" +
+	"\trecalling\x18\x0e \x01(\bR\trecalling*\xd9\x01\n" +
 	"\x10SessionEventKind\x12\"\n" +
 	"\x1eSESSION_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18SESSION_EVENT_KIND_STATE\x10\x01\x12\x1e\n" +

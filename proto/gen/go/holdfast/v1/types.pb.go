@@ -175,7 +175,8 @@ const (
 	// failed with an error (HF-4.15).
 	Outcome_OUTCOME_REVOKED Outcome = 8
 	// The request could not be granted within its wait limit, although no other client is known to
-	// have the lock: the service holds it back because of a freeze, a move or a recovery (HF-4.14).
+	// have the lock: the service holds it back because of a freeze, a move or a recovery (HF-4.14),
+	// or is recalling a cached grant (HF-32.4).
 	// Do not skip work on the assumption that another client does it. See `detail` and `retry_after`.
 	Outcome_OUTCOME_SUSPENDED Outcome = 9
 )
@@ -327,7 +328,8 @@ type ReleaseCause int32
 const (
 	// Default value. Never sent.
 	ReleaseCause_RELEASE_CAUSE_UNSPECIFIED ReleaseCause = 0
-	// Another owner waited for a grant that was acquired with `notify_contention`.
+	// Another owner waited for a grant that was acquired with `notify_contention`, or wants a
+	// cached grant (HF-32.2).
 	ReleaseCause_RELEASE_CAUSE_CONTENTION ReleaseCause = 1
 	// An operator called `AdminService.RequestRelease`.
 	ReleaseCause_RELEASE_CAUSE_OPERATOR ReleaseCause = 2
@@ -846,8 +848,11 @@ type Grant struct {
 	ExpiresIn *durationpb.Duration `protobuf:"bytes,6,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
 	// Set once the holder has been asked to release the grant (HF-28.9).
 	ReleaseRequested *ReleaseNotice `protobuf:"bytes,7,opt,name=release_requested,json=releaseRequested,proto3" json:"release_requested,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// True while the grant is marked as cached: its client may be keeping it between uses, and gives it
+	// up when asked. A renewal or conversion clears the mark (HF-32.1, HF-32.3).
+	Cached        bool `protobuf:"varint,8,opt,name=cached,proto3" json:"cached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Grant) Reset() {
@@ -927,6 +932,13 @@ func (x *Grant) GetReleaseRequested() *ReleaseNotice {
 		return x.ReleaseRequested
 	}
 	return nil
+}
+
+func (x *Grant) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
 }
 
 // ReleaseNotice describes a request that the holder release its grant (HF-28.9). It is never
@@ -1374,7 +1386,7 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\n" +
 	"session_ms\x18\x01 \x01(\x03R\tsessionMs\x12\x19\n" +
 	"\blease_ms\x18\x02 \x01(\x03R\aleaseMs\x12\x1e\n" +
-	"\vmax_hold_ms\x18\x03 \x01(\x03R\tmaxHoldMs\"\xa8\x02\n" +
+	"\vmax_hold_ms\x18\x03 \x01(\x03R\tmaxHoldMs\"\xc0\x02\n" +
 	"\x05Grant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12*\n" +
@@ -1383,7 +1395,8 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\tdeadlines\x18\x05 \x01(\v2\x16.holdfast.v1.DeadlinesR\tdeadlines\x128\n" +
 	"\n" +
 	"expires_in\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\x12G\n" +
-	"\x11release_requested\x18\a \x01(\v2\x1a.holdfast.v1.ReleaseNoticeR\x10releaseRequested\"y\n" +
+	"\x11release_requested\x18\a \x01(\v2\x1a.holdfast.v1.ReleaseNoticeR\x10releaseRequested\x12\x16\n" +
+	"\x06cached\x18\b \x01(\bR\x06cached\"y\n" +
 	"\rReleaseNotice\x12/\n" +
 	"\x05cause\x18\x01 \x01(\x0e2\x19.holdfast.v1.ReleaseCauseR\x05cause\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1f\n" +

@@ -66,7 +66,8 @@ type LockServiceClient interface {
 	Execute(context.Context, *v1.ExecuteRequest) (*v1.ExecuteResponse, error)
 	// Acquire requests one or more locks atomically and blocks until the request has a final outcome,
 	// at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
-	// session that ends with the grant (HF-4.12).
+	// session that ends with the grant (HF-4.12). If only cached grants are in the way, it gives their
+	// holders until 2 s after its start to give them up, even without a wait limit (HF-32.5).
 	//
 	// It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
 	Acquire(context.Context, *v1.AcquireRequest) (*v1.AcquireResponse, error)
@@ -283,7 +284,8 @@ type LockServiceHandler interface {
 	Execute(context.Context, *v1.ExecuteRequest) (*v1.ExecuteResponse, error)
 	// Acquire requests one or more locks atomically and blocks until the request has a final outcome,
 	// at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
-	// session that ends with the grant (HF-4.12).
+	// session that ends with the grant (HF-4.12). If only cached grants are in the way, it gives their
+	// holders until 2 s after its start to give them up, even without a wait limit (HF-32.5).
 	//
 	// It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
 	Acquire(context.Context, *v1.AcquireRequest) (*v1.AcquireResponse, error)
