@@ -1174,7 +1174,9 @@ type Acquire struct {
 	Reentrant bool `protobuf:"varint,22,opt,name=reentrant,proto3" json:"reentrant,omitempty"`
 	// If not empty, acquires one of these items from the pool that the only claim names. The driver
 	// creates one pool for each client and name, on first use. Requires the `pool` feature.
-	Items         []string `protobuf:"bytes,23,rep,name=items,proto3" json:"items,omitempty"`
+	Items []string `protobuf:"bytes,23,rep,name=items,proto3" json:"items,omitempty"`
+	// If true, sets the SDK's cached option (HF-32.8). Requires the `cached` feature.
+	Cached        bool `protobuf:"varint,24,opt,name=cached,proto3" json:"cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1368,6 +1370,13 @@ func (x *Acquire) GetItems() []string {
 		return x.Items
 	}
 	return nil
+}
+
+func (x *Acquire) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
 }
 
 // Release releases a handle.
@@ -2984,7 +2993,7 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\apermits\x18\x03 \x01(\rR\apermits\x12\x12\n" +
 	"\x04take\x18\x04 \x01(\rR\x04take\x12\x1a\n" +
 	"\bnumbered\x18\x05 \x01(\bR\bnumbered\x12!\n" +
-	"\fprefer_slots\x18\x06 \x03(\rR\vpreferSlots\"\xd5\x06\n" +
+	"\fprefer_slots\x18\x06 \x03(\rR\vpreferSlots\"\xed\x06\n" +
 	"\aAcquire\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06handle\x18\x02 \x01(\tR\x06handle\x126\n" +
@@ -3012,7 +3021,8 @@ const file_holdfast_conformance_v1_driver_proto_rawDesc = "" +
 	"\bdeclared\x18\x14 \x03(\v2\x1e.holdfast.conformance.v1.ClaimR\bdeclared\x12\x16\n" +
 	"\x06inside\x18\x15 \x01(\tR\x06inside\x12\x1c\n" +
 	"\treentrant\x18\x16 \x01(\bR\treentrant\x12\x14\n" +
-	"\x05items\x18\x17 \x03(\tR\x05itemsB\n" +
+	"\x05items\x18\x17 \x03(\tR\x05items\x12\x16\n" +
+	"\x06cached\x18\x18 \x01(\bR\x06cachedB\n" +
 	"\n" +
 	"\b_wait_msB\x0e\n" +
 	"\f_deadline_msB\v\n" +
