@@ -13,7 +13,7 @@ import (
 // long as term asks for that. Close cancels the context of term.
 func (r *request) campaign(ctx context.Context, log *slog.Logger,
 	term func(context.Context, *Handle) (again bool, err error), opts ...AcquireOption) error {
-	opts = append(opts, InBackground())
+	opts = append(opts, InBackground(), uncached())
 	for failures := 1; ; failures++ {
 		var elected, again bool
 		err := r.Do(ctx, func(ctx context.Context, h *Handle) (err error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/cache"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
@@ -44,7 +45,8 @@ type Client struct {
 	wg     sync.WaitGroup
 	done   chan struct{} // closed when the first Close returns
 
-	live atomic.Pointer[session.Session] // the most recently opened session; read without mu
+	live  atomic.Pointer[session.Session] // the most recently opened session; read without mu
+	cache atomic.Pointer[sessionCache]    // that of live
 
 	mu      sync.Mutex
 	closed  bool
@@ -196,6 +198,7 @@ func (c *Client) startSession() *sessionFuture {
 			return
 		}
 		future.s, future.err = s, err
+		c.cache.Store(&sessionCache{s, cache.New()})
 		c.live.Store(s)
 		if err != nil {
 			c.current = nil
@@ -210,7 +213,7 @@ func (c *Client) openSession(ctx context.Context) (*session.Session, error) {
 		TTL: c.cfg.ttl, SafetyMargin: c.cfg.safetyMargin, CallTimeout: c.cfg.callTimeout, Clock: c.cfg.clock,
 		Logger: c.log, Warnings: c.warnings,
 		Context: c.ctx, Go: c.wg.Go,
-		Export: exportError, OnLoss: c.telemetry.recordLoss,
+		Export: exportError, OnLoss: c.telemetry.recordLoss, OnRecall: c.telemetry.recordRecall,
 	})
 	return s, retryError(ctx, "open session", err)
 }

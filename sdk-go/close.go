@@ -70,6 +70,7 @@ func (c *Client) Close(ctx context.Context, opts ...CloseOption) error {
 	var err error
 	if s != nil && !cfg.release {
 		s.RefuseAcquires()
+		c.cache.Load().Close()
 		c.beginClosing()
 		s.Drain(block.reference(), deadline)
 	}

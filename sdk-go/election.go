@@ -46,7 +46,7 @@ func (c *Client) Election(name string, opts ...AcquireOption) *Election {
 // Each call is a separate candidate, so calling Campaign while leading blocks until that handle is released.
 // [Election.Resign] makes it return [ErrCancelled]. A campaign ignores the handles that enclose ctx; see [InBackground].
 func (e *Election) Campaign(ctx context.Context, value string) (*Handle, error) {
-	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), InBackground())
+	opts := append(append([]AcquireOption(nil), e.opts...), WithMetadata(value), InBackground(), uncached())
 	e.mu.Lock()
 	if e.candidacy == nil {
 		e.candidacy, e.withdraw = context.WithCancel(context.Background())

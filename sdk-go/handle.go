@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/cache"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
@@ -21,13 +22,17 @@ type Handle struct {
 	run         *runScope
 	leaveRun    func() bool          // stops a loss from cancelling the Run; nil outside a Run
 	group       *acquireGroup        // may be nil
-	standIn     *session.Owner       // what Owner returns if the group has other members; otherwise nil
 	acquiredAt  time.Time            // zero if telemetry is disabled
 	endSpan     func()               // nil unless the hold span is recorded
 	declaration *session.Declaration // nil if the acquire had none
+	cached      *cache.Grant         // nil if the acquire was an ordinary one
+	hit         bool                 // it reused a cached grant
 
 	mu  sync.Mutex
 	ctx context.Context // guarded by mu; created on demand, because many handles never need it
+	// standIn is what Owner returns if the handle's own owner is shared with its group, or with other uses of a
+	// cached grant. It is guarded by mu once the handle has been returned.
+	standIn *session.Owner
 }
 
 func (h *Handle) session() *session.Session { return h.ref.Owner().Session() }
@@ -50,7 +55,7 @@ func (h *Handle) Claims() []Claim { return mapSlice(h.ref.State().Claims, public
 // resource can reject stale holders; see package fence.
 //
 // The token is greater than that of every earlier grant in the namespace (HF-6.1), unless it is
-// inherited from the lock that the acquire entered (HF-5.4). An upgrade assigns a new token.
+// inherited from the lock that the acquire entered (HF-5.4), or the grant is reused ([WithCached]). An upgrade assigns a new token.
 func (h *Handle) Token() int64 { return h.ref.State().Token }
 
 // GrantID returns the ID of the grant. Unlike the token, it never changes.
@@ -102,6 +107,7 @@ func (h *Handle) Remaining() time.Duration {
 // client keeps retrying in the background until the release succeeds or the session ends.
 func (h *Handle) Release(ctx context.Context) error {
 	err := h.ref.Release(ctx, traceContextOf(h.acquireCtx), func() {
+		h.cached.Released()
 		h.run.remove(h)
 		h.lender.removeHeir(h)
 		if h.endSpan != nil {
@@ -178,6 +184,7 @@ func (h *Handle) discardOnPanic(fn func()) {
 // hold of a new grant is waived (HF-11.26).
 func (h *Handle) discard() {
 	h.ref.Discard()
+	h.cached.Released()
 	h.run.remove(h)
 	h.lender.removeHeir(h)
 }

@@ -38,7 +38,10 @@ func (h *Handle) convert(ctx context.Context, name string, mode Mode, drop bool,
 	}
 	cfg := configure(opts, ConvertOption.applyToConvert)
 	if inner := scopeOf(ctx, h.c).handle; inner != nil { // an inner scope must not wait for its own grants (HF-5.4)
-		grants := nesting{blocks: []*Handle{inner}}.grants(h.ref.Owner(), []session.Claim{{Name: name}}, nil)
+		grants, err := nesting{blocks: []*Handle{inner}}.grants(ctx, h.ref.Owner(), []session.Claim{{Name: name}}, nil)
+		if err != nil {
+			return err
+		}
 		cfg.Parents = mapSlice(grants[:min(len(grants), maxParents)], func(g listedGrant) session.GrantRef { return g.ref })
 	}
 	c := session.Conversion{Name: name, Mode: modeToProto(mode), Drop: drop, Label: fmt.Sprintf("%s to %s", name, mode)}

@@ -165,6 +165,9 @@ func (r *request) config(opts []AcquireOption) *acquireConfig {
 	if len(r.opts) == 0 && len(opts) == 0 {
 		return &noOptions
 	}
+	if len(r.opts)+len(opts) == 1 && (slices.Contains(r.opts, WithCached()) || slices.Contains(opts, WithCached())) {
+		return &onlyCached
+	}
 	cfg := &acquireConfig{}
 	for _, opt := range r.opts {
 		opt.applyToAcquire(cfg)
@@ -252,7 +255,7 @@ func (r *request) acquireInSession(ctx, requestCtx context.Context, sc scope, cf
 		return nil, err
 	}
 	if !p.reentered {
-		if err := r.acquireFromServer(requestCtx, p, start, h); err != nil {
+		if err := r.acquireThroughCache(requestCtx, p, start, h); err != nil {
 			return nil, err
 		}
 	}
@@ -277,7 +280,10 @@ func (r *request) acquireFromServer(ctx context.Context, p acquirePlan, start ti
 		ctx, done = cancelOnLoss(ctx, p.parents)
 		defer done()
 	}
-	cfg, err := r.c.awaitPause(ctx, p.owner.Session(), p.cfg, start, r.label())
+	if p.owner == nil {
+		p.owner = p.session.NewOwner()
+	}
+	cfg, err := r.c.awaitPause(ctx, p.session, p.cfg, start, r.label())
 	if err == nil {
 		err = sessionError(ctx, p.owner.Acquire(ctx, &h.ref, r.claims, &cfg.Options, traceContextOf(ctx)))
 	}

@@ -141,6 +141,7 @@ func (o lockOption) applyToRenew(c *acquireConfig)    { o(c) }
 type acquireConfig struct {
 	session.Options // Parents is from WithParentGrants, until setGrants replaces it
 
+	cached      bool // from WithCached; the cache decides whether Options.Cached is set
 	owner       *Owner
 	parent      *Handle
 	nonce       string

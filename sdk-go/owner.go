@@ -24,7 +24,12 @@ func (c *Client) NewOwner() *Owner { return &Owner{c: c} }
 func (h *Handle) Owner() *Owner {
 	o := &Owner{c: h.c, nesting: h.nesting}
 	o.current.Store(h.ref.Owner())
-	if h.standIn != nil { // it enters h, but not the other locks of its group
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.standIn == nil && h.ref.Cached() {
+		h.standIn = h.session().NewOwner()
+	}
+	if h.standIn != nil { // it enters h, but neither the other locks of its group nor a later use of its grant
 		o.nesting.parents = append([]*Handle{h}, h.nesting.parents...)
 		o.current.Store(h.standIn)
 	}

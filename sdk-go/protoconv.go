@@ -122,7 +122,7 @@ func stepFromProto(s *v1.CycleStep) CycleStep {
 
 func grantFromProto(g *v1.Grant) GrantInfo {
 	info := GrantInfo{ID: g.GetId(), Token: g.GetToken(), Claims: claimsFromProto(g.GetClaims()),
-		Depth: int(g.GetDepth()), ExpiresIn: g.GetExpiresIn().AsDuration()}
+		Depth: int(g.GetDepth()), ExpiresIn: g.GetExpiresIn().AsDuration(), Cached: g.GetCached()}
 	for _, c := range g.GetClaims() {
 		if !c.GetNumbered() {
 			continue
@@ -186,7 +186,7 @@ func lockEventFromProto(e *v1.WatchLocksResponse) LockEvent {
 		RequestID: e.GetRequestId(), GrantID: e.GetGrantId(), Token: e.GetToken(),
 		Ended: endReasonFromProto(e.GetEnded()), Cycle: cycleFromProto(e.GetCycle()), Detail: e.GetDetail(),
 		Stamp: stampFromProto(e.GetStamp()), Cursor: e.GetCursor(), ParentGrantIDs: e.GetParentGrantIds(),
-		MetadataChanged: e.GetMetadataChanged()}
+		MetadataChanged: e.GetMetadataChanged(), Cached: e.GetCached()}
 	if e.GetOutcome() != v1.Outcome_OUTCOME_UNSPECIFIED {
 		out.Outcome = outcomeFromProto(e.GetOutcome())
 	}

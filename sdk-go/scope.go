@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -65,7 +66,8 @@ type nesting struct {
 
 // acquirePlan is the owner and the surrounding grants chosen for an acquire.
 type acquirePlan struct {
-	owner     *session.Owner
+	session   *session.Session
+	owner     *session.Owner // nil stands for a new one, which a hit does not need
 	cfg       *acquireConfig // lists the grants to send
 	parents   []*Handle      // all handles that it enters, directly or not
 	reentered bool           // the acquire re-entered a grant locally and needs no RPC
@@ -90,12 +92,12 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 	if err != nil {
 		return acquirePlan{}, err
 	}
-	p := acquirePlan{cfg: cfg}
-	if cfg.owner == nil {
-		p.owner = s.NewOwner()
-	}
+	p := acquirePlan{session: s, cfg: cfg}
 	if sc.c == nil && cfg.owner == nil && cfg.parent == nil {
 		return p, nil
+	}
+	if cfg.owner == nil {
+		p.owner = s.NewOwner()
 	}
 	var earlier []*Handle
 	if sc.run != nil {
@@ -130,13 +132,17 @@ func (r *request) plan(ctx context.Context, sc scope, cfg *acquireConfig, isDo b
 			return acquirePlan{}, err
 		}
 	}
-	if p.owner.Reenter(&h.ref, r.claims, &cfg.Options) {
+	if p.owner.Reenter(&h.ref, r.claims, &cfg.Options) || r.reenterCached(p, earlier, h) {
 		p.reentered = true
 		return p, nil
 	}
+	grants, err := h.nesting.grants(ctx, p.owner, r.claims, earlier)
+	if err != nil {
+		return acquirePlan{}, err
+	}
 	nested := *cfg
 	p.cfg = &nested
-	return p, nested.setGrants(h.nesting.grants(p.owner, r.claims, earlier))
+	return p, nested.setGrants(grants)
 }
 
 // sessionUnder returns the session of the enclosing handle, if there is one. Work under a lock must fail with its
@@ -156,9 +162,9 @@ func (h *Handle) innermostUnreleased() *Handle {
 	return h
 }
 
-// heldClaims returns nil if h is released or lost.
-func (h *Handle) heldClaims() []session.Claim {
-	if state := h.ref.State(); !state.Released && h.ref.Check() == nil {
+// heldClaims returns nil if ref is released or lost.
+func heldClaims(ref *session.Reference) []session.Claim {
+	if state := ref.State(); !state.Released && ref.Check() == nil {
 		return state.Claims
 	}
 	return nil
@@ -237,7 +243,17 @@ type listedGrant struct {
 
 // grants lists the held grants around an acquire, except those of its owner. Those that overlap
 // the claims come first, then external ones, and then the rest, innermost first.
-func (n nesting) grants(own *session.Owner, claims []session.Claim, earlier []*Handle) []listedGrant {
+func (n nesting) grants(ctx context.Context, own *session.Owner, claims []session.Claim, earlier []*Handle) ([]listedGrant, error) {
+	around, aroundRefs := n.walk(own.Session(), true)
+	// An earlier handle of the Run may belong to another goroutine by now, so the request must be able to wait for it.
+	earlier = slices.DeleteFunc(earlier, func(h *Handle) bool {
+		return h.session() != own.Session() || session.MayConflict(h.ref.State().Claims, claims)
+	})
+	for _, h := range slices.Concat(around, earlier) {
+		if err := h.ref.PrepareListing(ctx); err != nil {
+			return nil, sessionError(ctx, err)
+		}
+	}
 	var overlapping, external, others []listedGrant
 	listed := map[session.GrantRef]bool{}
 	add := func(handles []*Handle, refs []session.GrantRef, entered bool) {
@@ -247,12 +263,12 @@ func (n nesting) grants(own *session.Owner, claims []session.Claim, earlier []*H
 				external = append(external, listedGrant{ref: ref, entered: entered})
 			}
 		}
-		for _, h := range handles {
-			g := listedGrant{ref: session.GrantRef{GrantID: h.GrantID()}, local: &h.ref, entered: entered}
-			if h.ref.Owner() == own || listed[g.ref] {
+		for local := range referencesOf(handles) {
+			g := listedGrant{ref: session.GrantRef{GrantID: local.GrantID()}, local: local, entered: entered}
+			if local.Owner() == own || listed[g.ref] {
 				continue
 			}
-			held := h.heldClaims()
+			held := heldClaims(local)
 			if held == nil {
 				continue
 			}
@@ -267,16 +283,24 @@ func (n nesting) grants(own *session.Owner, claims []session.Claim, earlier []*H
 	}
 	handles, refs := n.walk(own.Session(), false)
 	add(handles, refs, true)
-	handles, refs = n.walk(own.Session(), true)
-	for _, g := range n.borrowedAround(handles) {
-		refs = append(refs, session.GrantRef(g.ref))
+	for _, g := range n.borrowedAround(around) {
+		aroundRefs = append(aroundRefs, session.GrantRef(g.ref))
 	}
-	add(handles, refs, false)
-	// An earlier handle of the Run may belong to another goroutine by now, so the request must be able to wait for it.
-	add(slices.DeleteFunc(earlier, func(h *Handle) bool {
-		return h.session() != own.Session() || session.MayConflict(h.ref.State().Claims, claims)
-	}), nil, false)
-	return slices.Concat(overlapping, external, others)
+	add(around, aroundRefs, false)
+	add(earlier, nil, false)
+	return slices.Concat(overlapping, external, others), nil
+}
+
+// referencesOf yields the reference of each handle, followed by its registration if it is an inner use (HF-32.14).
+func referencesOf(handles []*Handle) iter.Seq[*session.Reference] {
+	return func(yield func(*session.Reference) bool) {
+		for _, h := range handles {
+			registration := h.ref.Registration()
+			if !yield(&h.ref) || registration != nil && !yield(registration) {
+				return
+			}
+		}
+	}
 }
 
 // setGrants stores as many grants as the server accepts. It never omits one that overlaps the request,

@@ -27,6 +27,8 @@ type telemetry struct {
 	omitNames    bool
 	acquires     metric.Int64Counter
 	losses       metric.Int64Counter
+	hits         metric.Int64Counter
+	recalls      metric.Int64Counter
 	wait         metric.Float64Histogram
 	held         metric.Float64Histogram
 }
@@ -50,6 +52,10 @@ func newTelemetry(cfg *config) *telemetry {
 		metric.WithDescription("Acquires by outcome"))
 	t.losses, _ = m.Int64Counter("holdfast.client.losses",
 		metric.WithDescription("Locks lost while they were held, by reason"))
+	t.hits, _ = m.Int64Counter("holdfast.client.cache.hits",
+		metric.WithDescription("Acquires that reused a cached grant"))
+	t.recalls, _ = m.Int64Counter("holdfast.client.cache.recalls",
+		metric.WithDescription("Cached grants that the server asked the client to give up"))
 	t.wait, _ = m.Float64Histogram("holdfast.client.acquire.duration", metric.WithUnit("s"),
 		metric.WithDescription("Time from the call to the outcome of an acquire"))
 	t.held, _ = m.Float64Histogram("holdfast.client.hold.duration", metric.WithUnit("s"),
@@ -61,7 +67,7 @@ func newTelemetry(cfg *config) *telemetry {
 // measurements would cost more CPU than the rest of an acquire.
 func (t *telemetry) enabled(ctx context.Context) bool {
 	return t.noopProvider == nil || reflect.TypeOf(otel.GetTracerProvider()) != t.noopProvider ||
-		t.acquires.Enabled(ctx) || t.wait.Enabled(ctx) || t.held.Enabled(ctx)
+		t.acquires.Enabled(ctx) || t.wait.Enabled(ctx) || t.held.Enabled(ctx) || t.hits.Enabled(ctx)
 }
 
 // startAcquire starts the span of an acquire and returns its context. finish ends it and records the outcome.
@@ -82,6 +88,9 @@ func (t *telemetry) startAcquire(ctx context.Context, claims []session.Claim) (_
 		}
 		attrs := metric.WithAttributes(attribute.String("holdfast.outcome", outcome))
 		t.acquires.Add(ctx, 1, attrs)
+		if h != nil && h.hit {
+			t.hits.Add(ctx, 1)
+		}
 		t.wait.Record(ctx, time.Since(start).Seconds(), attrs)
 		span.End()
 	}
@@ -108,6 +117,8 @@ func (t *telemetry) recordLoss(reason session.LossReason) {
 	t.losses.Add(context.Background(), 1,
 		metric.WithAttributes(attribute.String("holdfast.reason", string(reason))))
 }
+
+func (t *telemetry) recordRecall() { t.recalls.Add(context.Background(), 1) }
 
 func (t *telemetry) recordRelease(ctx context.Context, held time.Duration) {
 	t.held.Record(ctx, held.Seconds())

@@ -147,6 +147,7 @@ type GrantInfo struct {
 	Claims    []Claim
 	Depth     int           // re-entry count: the number of releases needed to end the grant
 	ExpiresIn time.Duration // time until its earliest deadline; 0 if unknown
+	Cached    bool          // its client may be keeping it between uses; see WithCached
 
 	Slots map[string][]int // of the numbered claims, by name; nil if there are none
 }
@@ -270,6 +271,7 @@ type LockEvent struct {
 
 	ParentGrantIDs  []int64 // for EventGranted: grants in which the new one is nested (HF-5.4)
 	MetadataChanged bool    // for EventConverted: the grant's metadata changed, and not its claims (HF-5.7)
+	Cached          bool    // the grant is marked as cached (HF-32.1)
 }
 
 // WaitStep is one blocker in an [Explanation].

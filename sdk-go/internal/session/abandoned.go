@@ -17,8 +17,9 @@ import (
 // abandonedHandle is what remains of a collected handle. It must not refer to the handle.
 type abandonedHandle struct {
 	hold      *hold
+	inner     *innerUse // may be nil
 	lockDelay time.Duration
-	callers   [2]uintptr // of Acquire or TryAcquire; the first is in the SDK for a campaign
+	callers   [2]uintptr // of Acquire or TryAcquire, or zero for a hit; the first is in the SDK for a campaign
 }
 
 // collectedHandles passes handles from the runtime's goroutine to checkDeadlines. The session's timers and
@@ -39,17 +40,40 @@ func (c *collectedHandles) take() []abandonedHandle {
 // DetectAbandonment schedules the release of r if it is garbage collected. The warning names the caller that is
 // skip frames above the caller of DetectAbandonment.
 func (r *Reference) DetectAbandonment(lockDelay time.Duration, skip int) {
-	a := abandonedHandle{hold: r.hold, lockDelay: lockDelay}
+	if r.watchAfterConfirmation() {
+		return
+	}
+	a := abandonedHandle{lockDelay: lockDelay}
 	runtime.Callers(2+skip, a.callers[:])
-	cleanup := runtime.AddCleanup(r, func(a abandonedHandle) {
+	cleanup := r.watch(a)
+	r.hold.s.lock()
+	defer r.hold.s.unlock()
+	r.cleanup = cleanup
+}
+
+// watchAfterConfirmation reports whether r is a hit that confirmLocked will watch. Watching would cost more than
+// the hit itself (HF-32.16).
+func (r *Reference) watchAfterConfirmation() bool {
+	reuse := r.hold.reuse
+	if reuse == nil || r.created {
+		return false
+	}
+	r.hold.s.lock()
+	defer r.hold.s.unlock()
+	if !reuse.confirmed {
+		reuse.unwatched = append(reuse.unwatched, r)
+	}
+	return !reuse.confirmed
+}
+
+func (r *Reference) watch(a abandonedHandle) runtime.Cleanup {
+	a.hold, a.inner = r.hold, r.inner
+	return runtime.AddCleanup(r, func(a abandonedHandle) {
 		c := &a.hold.s.collected
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.handles = append(c.handles, a)
 	}, a)
-	r.hold.s.lock()
-	defer r.hold.s.unlock()
-	r.cleanup = cleanup
 }
 
 // expireAbandonedLocked logs the collected handles, and schedules their release for when the session would expire.
@@ -67,7 +91,7 @@ func (s *Session) expireAbandonedLocked() {
 			s.lock()
 			defer s.unlock()
 			h.abandoned--
-			h.unrefInBackgroundLocked(false)
+			h.dropLocked(a.inner, false)
 		})
 		s.notifyCloseLocked()
 	}
@@ -75,6 +99,9 @@ func (s *Session) expireAbandonedLocked() {
 
 // place returns the file and line of the acquire.
 func (a abandonedHandle) place() string {
+	if a.callers[0] == 0 {
+		return "from the cache"
+	}
 	frames := runtime.CallersFrames(a.callers[:])
 	frame, _ := frames.Next()
 	if strings.HasSuffix(frame.Function, ".(*Election).Campaign") {

@@ -31,6 +31,9 @@ func (s *Session) RefuseAcquires() {
 // refuseAcquiresLocked enters a phase, and cancels the pending acquires that it does not admit.
 func (s *Session) refuseAcquiresLocked(phase closePhase) {
 	s.phase = phase
+	for _, h := range s.holds {
+		h.retireLocked()
+	}
 	for _, o := range s.pendingLocked() {
 		if o.awaited && !s.admitsLocked(o) {
 			o.err = errClosed()
@@ -68,7 +71,7 @@ func (s *Session) Drain(block *Reference, deadline time.Time) {
 	defer s.unlock()
 	s.awaitLocked(deadline, func() bool {
 		for _, h := range s.holds {
-			if !enclosing[h] && h.refs > h.abandoned {
+			if !enclosing[h] && h.inUseLocked() && h.refs > h.abandoned {
 				return false
 			}
 		}
@@ -83,7 +86,9 @@ func (s *Session) Drain(block *Reference, deadline time.Time) {
 	}
 	var names []string
 	for _, h := range s.holds {
-		names = append(names, h.name)
+		if h.inUseLocked() {
+			names = append(names, h.name)
+		}
 	}
 	slices.Sort(names)
 	s.warnLocked("the client was closed while it held locks; they expire with its session",

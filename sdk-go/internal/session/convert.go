@@ -19,6 +19,19 @@ type Conversion struct {
 // Convert makes a conversion (HF-5.2). Conversions of a hold are serialized: each holds the hold's permit until its
 // outcome is known, even if its caller has stopped waiting. trace may be nil.
 func (r *Reference) Convert(ctx context.Context, c Conversion, opts *Options, trace *Trace) error {
+	if err := r.retire(); err != nil || r.sharesCachedGrant() {
+		return err
+	}
+	var recall recallRetry
+	for {
+		err := r.convertOnce(ctx, c, opts, trace)
+		if opts, err = recall.next(ctx, opts, err); opts == nil {
+			return err
+		}
+	}
+}
+
+func (r *Reference) convertOnce(ctx context.Context, c Conversion, opts *Options, trace *Trace) error {
 	hd, s := r.hold, r.hold.s
 	o := convertOp(hd, c, opts, opts.ServerWaitLimit(ctx))
 	o.trace = trace

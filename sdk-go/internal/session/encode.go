@@ -69,6 +69,7 @@ func NewAcquireRequest(claims []Claim, cfg *Options, wait time.Duration) *v1.Acq
 		Enclosing:  grantRefsToProto(cfg.Enclosing),
 
 		NotifyContention: cfg.NotifyContention,
+		Cached:           cfg.Cached,
 		Declaration:      cfg.Declaration.toProto(),
 	}
 	if len(claims) == 1 { // the common case needs no nested message

@@ -67,6 +67,7 @@ type Refusal struct {
 	Cycle      *v1.Cycle
 	Detail     string
 	RetryAfter time.Duration
+	Recalling  bool // only cached grants are in the way
 	Queue      Queue
 }
 

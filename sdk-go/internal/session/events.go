@@ -133,9 +133,10 @@ func (s *Session) handleEvent(e *v1.EventsResponse, restarted bool) {
 			s.opFailedLocked(o, apierror.FromProto(e.GetError()))
 		} else if o != nil {
 			s.markRespondedLocked(o)
+			o.reported = true
 			s.applyOutcomeLocked(o, outcome{kind: e.GetOutcome(), grant: e.GetGrant(),
 				ended: e.GetEnded(), cycle: e.GetCycle(), detail: e.GetDetail(), stamp: e.GetStamp(),
-				retryAfter: e.GetRetryAfter().AsDuration()})
+				retryAfter: e.GetRetryAfter().AsDuration(), recalling: e.GetRecalling()})
 		}
 	case v1.SessionEventKind_SESSION_EVENT_KIND_LOST:
 		if h := s.holds[e.GetGrant().GetId()]; h != nil {
@@ -214,6 +215,9 @@ func (s *Session) expectsEventLocked(o *op) bool {
 // sends a renewal, which fails for an ended grant. A lease may be renewed only by its holder
 // (HF-11.1), so leased holds are checked with a read.
 func (s *Session) verifyHoldLocked(h *hold) {
+	if h.reuse != nil && !h.reuse.confirmed {
+		return // a renewal would clear the mark, and the grant is released or confirmed within a second anyway
+	}
 	if h.leaseMS == 0 {
 		s.verifyByRenewalLocked(h)
 		return

@@ -42,7 +42,7 @@ func openSession(t *testing.T, f *fakecluster.Cluster) (*Session, func()) {
 	var wg sync.WaitGroup
 	s, err := Open(t.Context(), tr, Config{TTL: 30 * time.Second, CallTimeout: 10 * time.Second, Clock: f.Clock(),
 		Logger: logger, Warnings: func() *slog.Logger { return logger }, Context: t.Context(), Go: wg.Go,
-		Export: func(err error) error { return err }, OnLoss: func(LossReason) {}})
+		Export: func(err error) error { return err }, OnLoss: func(LossReason) {}, OnRecall: func() {}})
 	check(t, err)
 	return s, func() {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

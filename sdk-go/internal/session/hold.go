@@ -15,6 +15,9 @@ type hold struct {
 	owner *Owner
 	id    int64
 	name  string // label for error messages, from the original claims
+	reuse *reuse // nil unless the grant is cached
+	// queued is true if the acquire that created the grant had to wait.
+	queued bool
 
 	lossCtx       context.Context // cancelled on loss but not on release; created on demand
 	cancelLossCtx context.CancelCauseFunc
@@ -27,7 +30,7 @@ type hold struct {
 	claimsAt       logPosition // of the response that reported claims
 	refs           int         // number of unreleased references
 	abandoned      int         // how many of refs have become unreachable
-	depth          int         // number of releases that the server expects; at most refs
+	depth          int         // number of releases that the server expects; at most refs, unless the grant is idle
 	released       bool        // the last reference was released; the RPC may still be in flight
 	converting     bool
 	warned         bool  // it has been logged as the blocker of an acquire
@@ -45,6 +48,9 @@ type hold struct {
 
 	inheritedFrom []*hold        // parents whose token it shares (HF-5.4)
 	inheritors    map[*hold]bool // held children that share its token
+	registers     *hold          // for the registration of an inner use, the cached grant; otherwise nil
+
+	onEnd func(recalled bool) // see Grant.OnEnd
 }
 
 // logPosition identifies a command in the replicated log.
@@ -73,7 +79,10 @@ func (s *Session) addGrantLocked(o *op, g *v1.Grant, stamp *v1.Stamp) *hold {
 	o.created = true
 	h.s, h.owner, h.id, h.name = s, o.owner, g.GetId(), o.label
 	h.claims = o.claims // the response omits the claims if the grant has already ended
-	h.refs, h.depth, h.grantedAt = 1, 1, stamp.GetIndex()
+	h.refs, h.depth, h.grantedAt, h.queued = 1, 1, stamp.GetIndex(), o.waiting || o.reported
+	if g.GetCached() {
+		h.startReuseLocked(o.sentAt)
+	}
 	h.updateLocked(g, stamp)
 	s.holds[h.id] = h
 	o.owner.holds.add(h)
@@ -245,10 +254,29 @@ func (h *hold) markLostLocked(reason LossReason, detail string) {
 	if h.cancelLossCtx != nil {
 		h.cancelLossCtx(h.lost.exported)
 	}
-	h.s.cfg.OnLoss(reason)
+	if h.inUseLocked() {
+		h.s.cfg.OnLoss(reason)
+	}
 	for child := range h.inheritors {
 		child.inheritLossLocked(reason, detail)
 	}
+	if h.registers != nil && h.registers.lost == nil {
+		h.registers.inheritLossLocked(reason, detail)
+	}
+	h.endedLocked()
+}
+
+// inUseLocked reports whether the application has a handle for the grant.
+func (h *hold) inUseLocked() bool { return h.refs > 0 && h.registers == nil }
+
+// holdsAnythingLocked ignores idle grants.
+func (s *Session) holdsAnythingLocked() bool {
+	for _, h := range s.holds {
+		if h.inUseLocked() {
+			return true
+		}
+	}
+	return false
 }
 
 // notHeldLocked marks the hold as lost after a NOT_HOLDER error. The server usually no longer knows
@@ -269,24 +297,28 @@ func (h *hold) removeLocked() {
 	h.owner.holds.remove(h)
 	h.unverifiedUpTo = 0
 	h.s.notifyCloseLocked()
+	if h.reuse != nil {
+		h.reuse.timer.Stop()
+	}
 	for _, parent := range h.inheritedFrom {
 		delete(parent.inheritors, h)
 	}
 }
 
 // unrefLocked drops one reference and returns the release to send. It returns nil if the hold is
-// lost, or if the reference came from a local re-entry that the server never counted.
+// lost or becomes idle, or if the reference came from a local re-entry that the server never counted.
 func (h *hold) unrefLocked() *op {
 	h.refs--
-	if h.refs >= h.depth || h.lost != nil {
+	if h.refs >= h.depth || h.lost != nil || h.reuse != nil && !h.reuse.retired {
 		return nil
 	}
 	h.depth--
+	o := releaseOp(h.owner, h.id, h.name)
 	if h.refs == 0 {
-		h.released = true
+		h.released, o.hold = true, h
 		h.removeLocked()
 	}
-	return releaseOp(h.owner, h.id, h.name)
+	return o
 }
 
 // unrefInBackgroundLocked drops one reference, and does not wait for the release. unused waives the minimum hold.

@@ -39,6 +39,7 @@ type op struct {
 	convert *v1.ConvertRequest // opConvert
 	target  *op                // opCancel
 	trace   *Trace             // nil unless the operation is sampled
+	sentAt  time.Duration      // opAcquire with Options.Cached: when it was submitted, on Session.clock
 
 	id        uint64
 	wait      time.Duration // opAcquire: the wait limit to send; changes only while the op is parked
@@ -55,6 +56,7 @@ type op struct {
 	enqueued  bool          // is in newQueue or retryQueue
 	inFlight  int           // number of batches that contain it and have had no response
 	waiting   bool          // the server responded QUEUED
+	reported  bool          // an event brought its outcome, so it was queued even if that response is still in flight
 	abandoned bool          // the caller has stopped waiting
 	internal  bool          // issued by the session itself, and retried even if its RPC is rejected
 	// passesPermit is set on a conversion whose permit passes to a chained downgrade.
@@ -69,7 +71,7 @@ type op struct {
 	rejections   int   // number of calls of retryLaterLocked, whose timer references it
 	staleCount   int   // number of STALE_REQUEST responses
 
-	hold       *hold      // opAcquire: the result; opConvert, opRenew: the target
+	hold       *hold      // opAcquire: the result; opConvert, opRenew: the target; opRelease: the hold that it ends, if known
 	created    bool       // opAcquire: the hold is new, and was not re-entered
 	oldMode    v1.Mode    // opConvert: the mode to roll back to
 	viaSIX     bool       // a conversion between S and IX, which first upgrades to SIX
@@ -347,6 +349,9 @@ func (s *Session) finishLocked(o *op, err error) {
 	}
 	if o.kind == opRenew && reasonOf(err) == apierror.NotHolder {
 		o.hold.notHeldLocked(asError(err).Ended)
+	}
+	if o.kind == opRelease && o.hold != nil {
+		o.hold.endedLocked()
 	}
 	if o.kind == opCancel && err != nil {
 		s.finishLocked(o.target, err) // the target's outcome can no longer be determined

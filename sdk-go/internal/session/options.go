@@ -19,6 +19,7 @@ type Options struct {
 	HasLimit         bool // WaitLimit applies, even if it is 0
 	Background       bool // the caller expects to wait for the session's own locks, so that is not logged
 	NotifyContention bool
+	Cached           bool // asks the server to mark the grant, which then outlives its references; see Grant
 	Priority         int32
 	OnDeadlock       v1.DeadlockAction
 	Lease            time.Duration

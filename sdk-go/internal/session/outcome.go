@@ -18,6 +18,7 @@ type outcome struct {
 	cycle      *v1.Cycle
 	detail     string
 	retryAfter time.Duration
+	recalling  bool
 	stamp      *v1.Stamp
 	queue      Queue
 }
@@ -34,12 +35,12 @@ func (s *Session) applyResultLocked(o *op, r *v1.OperationResult) {
 		a := r.GetAcquire()
 		s.applyOutcomeLocked(o, outcome{kind: a.GetOutcome(), grant: a.GetGrant(), ended: a.GetEnded(),
 			cycle: a.GetCycle(), detail: a.GetDetail(), retryAfter: a.GetRetryAfter().AsDuration(), stamp: a.GetStamp(),
-			queue: Queue{a.GetPosition(), a.GetBlockers(), a.GetBlockersTotal()}})
+			recalling: a.GetRecalling(), queue: Queue{a.GetPosition(), a.GetBlockers(), a.GetBlockersTotal()}})
 	case opConvert:
 		c := r.GetConvert()
 		s.applyOutcomeLocked(o, outcome{kind: c.GetOutcome(), grant: c.GetGrant(), ended: c.GetEnded(),
 			cycle: c.GetCycle(), detail: c.GetDetail(), retryAfter: c.GetRetryAfter().AsDuration(), stamp: c.GetStamp(),
-			queue: Queue{c.GetPosition(), c.GetBlockers(), c.GetBlockersTotal()}})
+			recalling: c.GetRecalling(), queue: Queue{c.GetPosition(), c.GetBlockers(), c.GetBlockersTotal()}})
 	case opCancel:
 		c := r.GetCancel()
 		s.finishLocked(o, nil)
@@ -183,7 +184,7 @@ func (o *op) refusal(out outcome) *Refusal {
 		o.queue = out.queue
 	}
 	return &Refusal{Label: o.label, Claims: o.claims, Outcome: out.kind, Ended: out.ended, Cycle: out.cycle,
-		Detail: out.detail, RetryAfter: out.retryAfter, Queue: o.queue}
+		Detail: out.detail, RetryAfter: out.retryAfter, Recalling: out.recalling, Queue: o.queue}
 }
 
 // stripBatchPath rewrites a field path such as "operations[3].acquire.name" to "name", because

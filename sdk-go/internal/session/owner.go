@@ -28,10 +28,17 @@ func (o *Owner) Session() *Session { return o.s }
 // request, and releases the grant if it is made anyway (HF-7.5). trace may be nil.
 func (o *Owner) Acquire(ctx context.Context, ref *Reference, claims []Claim, opts *Options, trace *Trace) error {
 	s := o.s
+	if err := s.rejectCachedReferences(opts); err != nil {
+		return err
+	}
+	var recall recallRetry
 	for expiredRetries := 0; ; {
 		acquire := s.ops.get()
 		acquire.kind, acquire.owner, acquire.label, acquire.claims = opAcquire, o, Label(claims), claims
 		acquire.cfg, acquire.wait, acquire.trace = opts, opts.ServerWaitLimit(ctx), trace
+		if opts.Cached {
+			acquire.sentAt = s.clock.Now()
+		}
 		if err := s.execute(ctx, acquire, opts.ResponseTimeout(ctx, s.cfg.CallTimeout)); err != nil {
 			return err
 		}
@@ -53,7 +60,9 @@ func (o *Owner) Acquire(ctx context.Context, ref *Reference, claims []Claim, opt
 		case endsWaitLimit(err) && !opts.HasLimit && ctx.Err() == nil:
 			// The server's 24h limit expired, but the caller set none. Queue again.
 		default:
-			return err
+			if opts, err = recall.next(ctx, opts, err); err != nil {
+				return err
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -12,13 +13,14 @@ import (
 // ReleaseGrace is how long a release is awaited although its context is done (HF-11.9).
 const ReleaseGrace = 5 * time.Second
 
-// Reference is one acquire's share of a grant. Owner.Acquire or Owner.Reenter binds a zero Reference, which must
+// Reference is one acquire's share of a grant. An Owner or a Grant binds a zero Reference, which must
 // not be copied. Until then, only Nest and Owner may be called. The session points to a Reference only while its
 // loss is observed or a request lists it, so a handle that contains one can be garbage collected (HF-11.37).
 type Reference struct {
 	hold    *hold
 	outer   *Reference // may be nil
-	created bool       // it did not re-enter a grant of its owner
+	created bool       // it neither re-entered nor reused a grant
+	inner   *innerUse  // nil unless it re-entered a cached grant locally
 
 	// The remaining fields are guarded by Session.mu.
 	released          bool
@@ -28,6 +30,7 @@ type Reference struct {
 	cancel            context.CancelCauseFunc // see CancelOnEnd
 	cancelBlock       context.CancelCauseFunc // set between EnterBlock and LeaveBlock
 	cancelCause       error                   // also applies to a context that is created later
+	final             finalState              // see detachedLocked
 }
 
 // State is a snapshot of a Reference.
@@ -62,6 +65,9 @@ func (r *Reference) State() State {
 	h := r.hold
 	h.s.lock()
 	defer h.s.unlock()
+	if r.detachedLocked() {
+		return State{Token: r.final.token, Claims: r.final.claims, Released: true}
+	}
 	state := State{Token: h.token, Claims: h.claims, Converting: h.converting, Released: r.released}
 	if h.lost != nil {
 		state.Lost = h.lost.Reason
@@ -79,11 +85,11 @@ func (r *Reference) Check() error {
 	return r.hold.checkLocked()
 }
 
-// Err is like Check, but does not read the clock, and reports a loss even after the release.
+// Err is like Check, but does not read the clock, and reports a loss even after the release, unless r is a use.
 func (r *Reference) Err() error {
 	r.hold.s.lock()
 	defer r.hold.s.unlock()
-	if r.hold.lost != nil {
+	if r.hold.lost != nil && !r.detachedLocked() {
 		return r.hold.lost.exported
 	}
 	if r.released {
@@ -130,7 +136,7 @@ func (r *Reference) Remaining() time.Duration {
 
 // Renew restarts the lease of the grant, and of the parents whose token it has inherited. trace may be nil.
 func (r *Reference) Renew(ctx context.Context, opts *Options, trace *Trace) error {
-	if err := r.Check(); err != nil {
+	if err := cmp.Or(r.retire(), r.Check()); err != nil {
 		return err
 	}
 	h := r.hold
@@ -156,7 +162,7 @@ func (r *Reference) Renew(ctx context.Context, opts *Options, trace *Trace) erro
 // Before it waits, it calls submitted. Later calls do nothing. trace may be nil.
 //
 // Even if ctx is done, Release waits for ReleaseGrace. After an *Interrupted, the session keeps retrying.
-func (r *Reference) Release(ctx context.Context, trace *Trace, submitted func()) error {
+func (r *Reference) Release(ctx context.Context, trace *Trace, submitted func()) (err error) {
 	s := r.hold.s
 	timeout := max(s.cfg.CallTimeout, ReleaseGrace)
 	s.lock()
@@ -165,6 +171,7 @@ func (r *Reference) Release(ctx context.Context, trace *Trace, submitted func())
 		return nil
 	}
 	r.markReleasedLocked()
+	registration := r.hold.endInnerUseLocked(r.inner)
 	o := r.hold.unrefLocked()
 	if o != nil {
 		o.trace = trace
@@ -175,6 +182,9 @@ func (r *Reference) Release(ctx context.Context, trace *Trace, submitted func())
 	s.unlock()
 
 	submitted()
+	if registration != nil {
+		defer func() { err = cmp.Or(err, registration.Release(ctx, trace, func() {})) }()
+	}
 	if o == nil {
 		return nil
 	}
@@ -183,7 +193,7 @@ func (r *Reference) Release(ctx context.Context, trace *Trace, submitted func())
 		defer s.unlock()
 		return o.interruptedLocked("release " + o.label)
 	}
-	err := s.ops.recycle(o)
+	err = s.ops.recycle(o)
 	switch reasonOf(err) {
 	case apierror.SessionExpired, apierror.SessionNotFound, apierror.Closed:
 		return nil
@@ -220,14 +230,29 @@ func (s *Session) awaitGracePeriod(o *op, timeout time.Duration) bool {
 func (r *Reference) Discard() {
 	r.hold.s.lock()
 	defer r.hold.s.unlock()
+	r.discardLocked()
+}
+
+func (r *Reference) discardLocked() {
 	r.markReleasedLocked()
-	r.hold.unrefInBackgroundLocked(r.created)
+	r.hold.dropLocked(r.inner, r.created)
+}
+
+// dropLocked gives up a reference in the background. use is nil unless it is an inner use.
+func (h *hold) dropLocked(use *innerUse, unused bool) {
+	if registration := h.endInnerUseLocked(use); registration != nil {
+		registration.discardLocked()
+	}
+	h.unrefInBackgroundLocked(unused)
 }
 
 // markReleasedLocked unsubscribes r from losses and cancels its contexts.
 func (r *Reference) markReleasedLocked() {
 	r.released, r.lostBeforeRelease = true, r.hold.lost != nil
 	r.cleanup.Stop()
+	if r.hold.reuse != nil {
+		r.endUseLocked()
+	}
 	r.hold.lostChans = slices.DeleteFunc(r.hold.lostChans, func(lost chan struct{}) bool { return lost == r.lost })
 	r.eachHold(func(h *hold) {
 		delete(h.subscribers, r)

@@ -11,6 +11,13 @@ func (r *Reference) ReleaseRequested() <-chan struct{} {
 	h := r.hold
 	h.s.lock()
 	defer h.s.unlock()
+	if r.detachedLocked() {
+		requested := make(chan struct{})
+		if r.final.notice != nil {
+			close(requested)
+		}
+		return requested
+	}
 	if h.releaseRequested == nil {
 		h.releaseRequested = make(chan struct{})
 		if h.notice != nil {
@@ -27,6 +34,9 @@ func (r *Reference) ReleaseRequest() (notice *v1.ReleaseNotice, deadline time.Ti
 	s.lock()
 	defer s.unlock()
 	notice = r.hold.notice
+	if r.detachedLocked() {
+		notice = r.final.notice
+	}
 	if notice.GetDeadlineMs() > 0 {
 		deadline = time.Now().Add(s.validUntilLocked(notice.GetDeadlineMs()) - s.clock.Now())
 	}
@@ -36,6 +46,12 @@ func (r *Reference) ReleaseRequest() (notice *v1.ReleaseNotice, deadline time.Ti
 // requestReleaseLocked records a notice, which may be nil. Notices can be repeated and reordered, so
 // one that is less urgent than the current one is ignored.
 func (h *hold) requestReleaseLocked(notice *v1.ReleaseNotice) {
+	if notice != nil && h.reuse != nil {
+		h.recallLocked()
+		if notice.GetCause() == v1.ReleaseCause_RELEASE_CAUSE_CONTENTION {
+			return // a use does not signal contention (HF-32.9)
+		}
+	}
 	if notice == nil || notice.GetCause() < h.notice.GetCause() ||
 		earlierDeadline(notice.GetDeadlineMs(), h.notice.GetDeadlineMs()) != notice.GetDeadlineMs() {
 		return

@@ -5,8 +5,8 @@
 //	Owner      acquires a grant from the server, or re-enters one without an RPC
 //	Reference  is one acquire's share of a grant, which it checks, renews, converts and releases
 //
-// All three are safe for concurrent use. A grant is released with its last reference, so a caller that keeps
-// one can hand out others.
+// All three are safe for concurrent use. A grant is released with its last reference, unless it is cached. Package
+// cache binds new references to such a grant through the type Grant.
 //
 // Errors are of type *Interrupted, *Refusal or *apierror.Error, or come from transport.Retry or Config.Export.
 package session
@@ -43,10 +43,12 @@ type Config struct {
 
 	// Export converts an error that reaches the application without being returned to the API first, such as
 	// the cause of a context or the text of a log record. It is called once for each *Loss.
-	// Export and OnLoss may run under the session's mutex, so they must not use the session.
+	// Export, OnLoss and OnRecall may run under the session's mutex, so they must not use the session.
 	Export func(error) error
 	// OnLoss is called for each grant that is lost.
 	OnLoss func(LossReason)
+	// OnRecall is called for each cached grant that is recalled before it is confirmed.
+	OnRecall func()
 }
 
 // Session is the client side of one server session: its deadline, grants and operations. It runs
@@ -239,7 +241,7 @@ func (s *Session) markLostLocked(reason LossReason, detail string, notifyServer 
 	if s.ended != nil {
 		return
 	}
-	s.endLocked(&apierror.Error{Reason: apierror.SessionExpired, Idle: reason == LostExpired && len(s.holds) == 0,
+	s.endLocked(&apierror.Error{Reason: apierror.SessionExpired, Idle: reason == LostExpired && !s.holdsAnythingLocked(),
 		Message: fmt.Sprintf("session %d is lost: %s: %s", s.id, reason, detail)}, reason, detail)
 	if reason != LostClosed {
 		s.logLocked(slog.LevelError, "session is lost", "reason", reason, "detail", detail)
