@@ -333,6 +333,9 @@ func options(a *pb.Acquire) []holdfast.AcquireOption {
 	if a.GetNotifyContention() {
 		opts = append(opts, holdfast.WithNotifyContention())
 	}
+	if a.GetCached() {
+		opts = append(opts, holdfast.WithCached())
+	}
 	if a.LockDelayMs != nil {
 		opts = append(opts, holdfast.WithLockDelay(ms(a.GetLockDelayMs())))
 	}

@@ -75,7 +75,7 @@ func lockRows(l holdfast.LockInfo) []*pb.Row {
 	for _, h := range l.Holders {
 		rows = append(rows, row("what", "holder", "name", l.Name, "session", h.SessionID, "owner", h.Owner,
 			"mode", h.Mode.Short(), "token", h.Grant.Token, "grant", h.Grant.ID, "depth", h.Grant.Depth,
-			"metadata", h.Metadata, "implied", h.Implied, "principal", h.Principal))
+			"metadata", h.Metadata, "implied", h.Implied, "cached", h.Grant.Cached, "principal", h.Principal))
 	}
 	for _, w := range l.Waiters {
 		rows = append(rows, row("what", "waiter", "name", l.Name, "session", w.SessionID, "owner", w.Owner,

@@ -25,6 +25,9 @@ func claimOf(text string) *pb.Claim {
 }
 
 func (ex *execution) acquire(a *actor, s *scenario.Step) error {
+	if s.Opt("patient") != "" {
+		return ex.acquirePatiently(a, s)
+	}
 	v := ex.newValue(a, s)
 	offset := ex.history.Len()
 	if err := ex.sendAcquire(a, v, s); err != nil {
@@ -41,7 +44,7 @@ func (ex *execution) sendAcquire(a *actor, v *value, s *scenario.Step) error {
 		ReleaseOwner: s.Opt("release-owner") != "", Background: s.Opt("background") != "", Reentrant: s.Opt("reentrant") != "",
 		Metadata: s.Opt("meta"),
 		Owner:    s.Opt("owner"), MinHoldMs: millis(s, "min-hold"), NotifyContention: s.Opt("notify") != "", Job: s.Opt("declaration"),
-		Items: commaList(s.Opt("items"))}
+		Items: commaList(s.Opt("items")), Cached: s.Opt("cached") != ""}
 	for _, text := range commaList(s.Opt("declares")) {
 		q.Declared = append(q.Declared, claimOf(text))
 	}

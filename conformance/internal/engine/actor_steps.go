@@ -38,6 +38,8 @@ func (ex *execution) step(s *scenario.Step) error {
 		return ex.closeClient(a, s)
 	case "acquire", "try", "campaign":
 		return ex.acquire(a, s)
+	case "hit":
+		return ex.hit(a, s)
 	case "flood":
 		return ex.flood(a, s)
 	case "release", "resign", "renew", "convert", "drop":
@@ -236,7 +238,7 @@ func (ex *execution) awaitOrBind(a *actor, v *value, s *scenario.Step, offset in
 		return nil
 	case "queued":
 		ex.bind(w.Bind, v)
-		return ex.awaitQueued(a, v, offset)
+		return cmp.Or(ex.awaitQueued(a, v, offset), ex.checkTiming(time.Since(v.pending.SentAt), w.Conds))
 	default:
 		return ex.awaitResult(v, s.Want)
 	}

@@ -166,6 +166,10 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 			if calls < want {
 				return fmt.Errorf("got %d calls, want at least %d", calls, want)
 			}
+		case "min-ids":
+			if len(requests) < want {
+				return fmt.Errorf("got %d request IDs, want at least %d", len(requests), want)
+			}
 		case "done": // a lower bound, because the SDK may already have resent the request
 			if done < want {
 				return fmt.Errorf("got %d completed calls, want at least %d", done, want)
@@ -177,7 +181,7 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 		default:
 			got, known := actual[name]
 			if !known {
-				return fmt.Errorf("unknown condition %q: must be one of n, min, max, done, refused, ids, nonces, connections, wait, before", name)
+				return fmt.Errorf("unknown condition %q: must be one of n, min, max, done, refused, ids, min-ids, nonces, connections, wait, before", name)
 			}
 			if got != want {
 				return fmt.Errorf("%s = %d, want %d", name, got, want)

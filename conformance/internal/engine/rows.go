@@ -26,7 +26,7 @@ func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*
 		rows = append(rows, row("what", "holder", "name", l.GetName(), "session", h.GetSessionId(),
 			"owner", h.GetOwner(), "mode", checker.ModeName(h.GetMode()), "token", h.GetGrant().GetToken(),
 			"grant", h.GetGrant().GetId(), "depth", h.GetGrant().GetDepth(), "metadata", h.GetMetadata(),
-			"implied", h.GetImplied()))
+			"implied", h.GetImplied(), "cached", h.GetGrant().GetCached()))
 	}
 	for _, w := range l.GetWaiters() {
 		rows = append(rows, row("what", "waiter", "name", l.GetName(), "session", w.GetSessionId(),

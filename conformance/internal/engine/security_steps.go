@@ -261,8 +261,12 @@ func (id *identity) addLockPolicy(ctx context.Context, namespace string, s *scen
 	rank, _ := strconv.Atoi(s.Opt("rank"))
 	resize, _ := strconv.Atoi(s.Opt("resize"))
 	id.policy.Locks = slices.DeleteFunc(id.policy.Locks, func(p *v1.LockPolicy) bool { return p.GetPrefix() == s.Args[1] })
-	id.policy.Locks = append(id.policy.Locks, &v1.LockPolicy{Namespace: namespace, Prefix: s.Args[1],
-		Permits: uint32(permits), Resize: uint32(resize), Rank: uint32(rank), Ordering: s.Opt("ordering")})
+	policy := &v1.LockPolicy{Namespace: namespace, Prefix: s.Args[1],
+		Permits: uint32(permits), Resize: uint32(resize), Rank: uint32(rank), Ordering: s.Opt("ordering")}
+	if text := s.Opt("max-hold"); text != "" {
+		policy.MaxHold = durationpb.New(scenario.Duration(text))
+	}
+	id.policy.Locks = append(id.policy.Locks, policy)
 	return id.applyPolicy(ctx)
 }
 

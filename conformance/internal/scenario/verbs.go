@@ -26,7 +26,7 @@ type verb struct {
 var (
 	acquireOpts = []string{"wait", "deadline", "priority", "lease", "max-hold", "lock-delay", "release-owner",
 		"background", "reentrant", "inside", "meta", "parent", "owner", "min-hold", "notify", "declaration", "declares",
-		"numbered", "prefer", "items"}
+		"numbered", "prefer", "items", "cached", "patient"}
 	workOpts     = []string{"meta", "linger", "reenter"}
 	workOutcomes = []string{"pending", "queued"}
 	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "candidate"}
@@ -52,6 +52,8 @@ var verbs = map[string]verb{
 		minArgs: 1, maxArgs: -1, opts: acquireOpts, hasOutcome: true, canFail: true, outcomes: []string{"granted", "queued", "pending"}},
 	"try": {usage: "A: try NAME[:MODE]... [options] -> granted $h | HELD", actor: true, minArgs: 1, maxArgs: -1,
 		opts: acquireOpts, hasOutcome: true, canFail: true, outcomes: []string{"granted", "pending"}},
+	"hit": {usage: "A: hit NAME[:MODE]... [meta=] [nested] -> granted $first; granted $second", actor: true, minArgs: 1, maxArgs: -1,
+		opts: []string{"meta", "nested"}, hasOutcome: true, outcomes: []string{"granted"}},
 	"campaign": {usage: "A: campaign NAME [meta=value] -> granted $h | queued $w", actor: true, minArgs: 1, maxArgs: 1,
 		opts: []string{"meta", "wait", "deadline"}, hasOutcome: true, canFail: true, outcomes: []string{"granted", "queued", "pending"}},
 	"release": {usage: "A: release $h -> ok", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", opts: []string{"deadline"},
@@ -145,8 +147,8 @@ var verbs = map[string]verb{
 	"cert":          {usage: "cert A [ttl=] [every=] [key-only]", minArgs: 1, maxArgs: 1, opts: []string{"ttl", "every", "key-only"}},
 	"trust":         {usage: "trust A cluster|other", minArgs: 2, maxArgs: 2},
 	"allow":         {usage: "allow A [PREFIX...]", minArgs: 1, maxArgs: -1},
-	"lock-policy": {usage: "lock-policy A PREFIX [permits=] [resize=] [rank=] [ordering=]", minArgs: 2, maxArgs: 2,
-		opts: []string{"permits", "resize", "rank", "ordering"}},
+	"lock-policy": {usage: "lock-policy A PREFIX [permits=] [resize=] [rank=] [ordering=] [max-hold=]", minArgs: 2, maxArgs: 2,
+		opts: []string{"permits", "resize", "rank", "ordering", "max-hold"}},
 	"quota": {usage: "quota A [max-grants=] [rate=] [burst=]", minArgs: 1, maxArgs: 1, opts: []string{"max-grants", "rate", "burst"}},
 }
 
