@@ -46,7 +46,8 @@ export const CLIENT_REASONS = ["UNAVAILABLE", "CIRCUIT_OPEN", "FORKED", "REDIREC
  * Server errors are listed in docs/reference/errors.md in the repository. `HELD`,
  * `WAIT_LIMIT_REACHED`, `SUSPENDED`, `CANCELLED`, `DEADLOCK_VICTIM` and `REVOKED` are outcomes of a
  * request that was not granted. The first two mean that another owner has the lock, and `SUSPENDED`
- * that a freeze, a move or a recovery holds the request back (HF-4.14). The remaining reasons originate in the client:
+ * that a freeze, a move, a recovery or an unanswered recall holds the request back (HF-4.14, HF-32.15). The remaining
+ * reasons originate in the client:
  *
  * - `UNAVAILABLE`: no endpoint served the call before it timed out.
  * - `CIRCUIT_OPEN`: the circuit breakers of all endpoints are open.

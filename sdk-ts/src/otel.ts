@@ -47,6 +47,12 @@ export function openTelemetry(
   const losses = meter.createCounter("holdfast.client.losses", {
     description: "Locks lost while they were held, by reason",
   });
+  const hits = meter.createCounter("holdfast.client.cache.hits", {
+    description: "Acquires that reused a cached grant",
+  });
+  const recalls = meter.createCounter("holdfast.client.cache.recalls", {
+    description: "Cached grants that the server recalled",
+  });
   const waits = meter.createHistogram("holdfast.client.acquire.duration", {
     unit: "s",
     description: "Time from the call to the outcome of an acquire",
@@ -87,6 +93,8 @@ export function openTelemetry(
     },
     lost: (reason) => losses.add(1, { "holdfast.reason": reason }),
     released: (seconds) => held.record(seconds),
+    cacheHit: () => hits.add(1),
+    cacheRecall: () => recalls.add(1),
   };
 }
 

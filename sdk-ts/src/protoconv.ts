@@ -175,6 +175,7 @@ export function grantFromProto(g: types.Grant | undefined): GrantInfo {
     token: g?.token ?? 0n,
     claims: claimsFromProto(g?.claims ?? []),
     depth: g?.depth ?? 0,
+    cached: g?.cached ?? false,
     expiresInMs: durationFromProto(g?.expiresIn),
   };
 }
@@ -260,6 +261,7 @@ export function eventFromProto(e: lock.WatchLocksResponse): LockEvent {
     grantId: e.grantId,
     token: e.token,
     parentGrantIds: e.parentGrantIds,
+    cached: e.cached,
     outcome: outcomeName(e.outcome),
     ended: endReasonName(e.ended),
     cycle: cycleFromProto(e.cycle),

@@ -10,6 +10,10 @@ export interface Telemetry {
   lost(reason: LostReason): void;
   /** Called when a handle is released, with the time for which it was held. */
   released(heldSeconds: number): void;
+  /** Called when an acquire reuses a cached grant (HF-32.17). */
+  cacheHit?(): void;
+  /** Called when the server recalls a cached grant. */
+  cacheRecall?(): void;
 }
 
 /** Tracks one acquire in progress. */
@@ -53,6 +57,8 @@ export function safeTelemetry(telemetry: Telemetry): Telemetry {
     },
     lost: (reason) => guarded(() => telemetry.lost(reason)),
     released: (heldSeconds) => guarded(() => telemetry.released(heldSeconds)),
+    cacheHit: () => guarded(() => telemetry.cacheHit?.()),
+    cacheRecall: () => guarded(() => telemetry.cacheRecall?.()),
   };
 }
 

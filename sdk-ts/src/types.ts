@@ -111,6 +111,8 @@ export interface GrantInfo {
   readonly token: bigint;
   readonly claims: readonly Claim[];
   readonly depth: number;
+  /** Whether it is marked as cached, so that its client may be keeping it between uses (HF-32.7). */
+  readonly cached: boolean;
   /** Time until the grant expires unless it is renewed, or 0 if unknown. */
   readonly expiresInMs: number;
 }
@@ -239,6 +241,8 @@ export interface LockEvent {
   readonly token: bigint;
   /** With `GRANTED`: the grants in which this one is nested (HF-5.4). */
   readonly parentGrantIds: readonly bigint[];
+  /** Whether the grant is or was marked as cached, and may thus cover many uses and the time between them (HF-32.7). */
+  readonly cached: boolean;
   /** The outcome of a wait that ended without a grant. Empty for other events. */
   readonly outcome: string;
   /** The reason that a grant ended. Empty for other events. */

@@ -62,7 +62,7 @@ test("there is no import cycle, even of types", () => {
 test("session state does not import the session's components", () => {
   const siblings = (file: string): string[] =>
     localImportsOf(file, "all").filter((name) => name.startsWith("session/"));
-  assert.deepEqual(siblings("session/state.ts"), ["session/hold_index.ts"]);
+  assert.deepEqual(siblings("session/state.ts"), ["session/hold_index.ts", "session/watchers.ts"]);
   assert.deepEqual(siblings("session/hold_index.ts"), []);
 });
 

@@ -35,6 +35,9 @@ test("acquires, losses and releases produce spans and metrics", async () => {
     await client.admin.revokeGrant(h.ref);
     await eventually(() => h.lost !== undefined);
     await h.release();
+    telemetry.cacheHit?.();
+    telemetry.cacheHit?.();
+    telemetry.cacheRecall?.();
   }
   const [granted, held, hold, ...others] = spans.getFinishedSpans();
   assert.deepEqual([hold?.name, hold?.attributes["holdfast.end"], others], ["holdfast hold", "lost: revoked", []]);
@@ -55,6 +58,7 @@ test("acquires, losses and releases produce spans and metrics", async () => {
   const outcomes = points.get("holdfast.client.acquires")!;
   assert.deepEqual(outcomes.map((p) => p.attributes["holdfast.outcome"]).sort(), ["GRANTED", "HELD"]);
   assert.equal(points.get("holdfast.client.losses")?.[0]?.attributes["holdfast.reason"], "revoked");
+  assert.deepEqual(["hits", "recalls"].map((kind) => points.get(`holdfast.client.cache.${kind}`)?.[0]?.value), [2, 1]);
   for (const kind of ["acquire", "hold"]) {
     assert.ok(points.has(`holdfast.client.${kind}.duration`), kind);
   }

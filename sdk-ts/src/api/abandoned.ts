@@ -3,8 +3,10 @@
  * under their locks. The client therefore keeps such a lock for as long as it had promised to, and no longer.
  */
 import { startTimer, type Timer } from "../platform/timers.js";
-import type { Hold, HoldWatcher } from "../session/state.js";
+import type { Hold } from "../session/state.js";
+import type { HoldWatcher } from "../session/watchers.js";
 import type { Identity } from "./attempt.js";
+import type { Use } from "./cached_grant.js";
 
 /** Most handles are released sooner than this, and then never pay for a weak reference or a formatted stack. */
 const WEAKEN_AFTER_MS = 1000;
@@ -17,6 +19,7 @@ export class HandleRef implements HoldWatcher {
   /** `target` must be reachable exactly as long as the handle is. */
   constructor(
     readonly hold: Hold,
+    readonly use: Use | undefined,
     readonly identity: Identity,
     target: HoldWatcher,
     private readonly client: { forget(ref: HandleRef): void },
@@ -62,8 +65,8 @@ export class HandleRef implements HoldWatcher {
 
 /** How a handle was acquired outside a block. */
 export interface Origin {
-  /** Has the stack of the call. */
-  readonly site: Error;
+  /** Has the stack of the call. A hit on a cached lock records none (HF-32.16). */
+  readonly site: Error | undefined;
   readonly lockDelayMs: number;
 }
 
@@ -98,7 +101,7 @@ export class AbandonedHandles {
     for (const [ref, { site, lockDelayMs }] of this.#recent) {
       const target = ref.weaken();
       // An error refers to the receivers on its stack, which may refer to the handle.
-      const stack = site.stack?.replace(/^Error\n/, "") ?? "";
+      const stack = site?.stack?.replace(/^Error\n/, "") ?? "    (unknown for a reused cached lock)";
       if (target !== undefined) this.#registry.register(target, { ref, stack, lockDelayMs }, ref);
     }
     this.#recent.clear();
@@ -117,7 +120,7 @@ export class AbandonedHandles {
       if (hold.released || session.ended !== undefined) return;
       hold.watchers.delete(ref);
       ref.released();
-      const op = hold.releaseRef();
+      const op = (ref.use ?? hold).releaseRef();
       if (op !== undefined) session.batcher.submit(op);
     }, delayMs);
   }

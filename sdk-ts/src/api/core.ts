@@ -4,30 +4,30 @@
  */
 import { create } from "@bufbuild/protobuf";
 
-import { HoldfastError, invalidArgument, reachedWaitLimit } from "../errors.js";
+import { HoldfastError, invalidArgument } from "../errors.js";
 import { OpenSessionRequestSchema } from "../gen/holdfast/v1/session_pb.js";
 import { type Logger, safeLogger } from "../logger.js";
 import { checkNames } from "../names.js";
-import { Deadline, raceAbort, sleep } from "../platform/abort.js";
+import { Deadline, raceAbort } from "../platform/abort.js";
 import { type AsyncContext, newNonce, type Platform } from "../platform/platform.js";
 import { ProcessRef } from "../platform/timers.js";
 import { durationToProto } from "../protoconv.js";
 import { SessionOpener } from "../session/opener.js";
-import { acquireOp } from "../session/requests.js";
 import { Session } from "../session/session.js";
-import type { Hold, SessionContext } from "../session/state.js";
+import type { Hold, Op, SessionContext, SessionView } from "../session/state.js";
 import type { TraceContext } from "../telemetry.js";
 import { ClusterCheck } from "../transport/cluster_check.js";
 import { Credentials } from "../transport/credentials.js";
 import { type Call, parseEndpoint } from "../transport/endpoint.js";
 import { type CallPolicy, OPEN } from "../transport/policy.js";
-import { backoff } from "../transport/retry.js";
 import { Router } from "../transport/router.js";
 import { Transport } from "../transport/transport.js";
 import { RedirectPolicy } from "../transport/trust.js";
 import { type Claim, formatClaims } from "../types.js";
 import type { HandleRef } from "./abandoned.js";
 import { BlockedWaits } from "./blocked.js";
+import { cacheRequest, LockCache } from "./cache.js";
+import { Use } from "./cached_grant.js";
 import type { DeclarationScope } from "./declaration.js";
 import { HandleImpl } from "./handle.js";
 import type { AcquireOptions, Handle, Scope } from "./interfaces.js";
@@ -35,17 +35,16 @@ import {
   type CloseOptions,
   closeTimeout,
   type Config,
-  requestTimeout,
   resolveWait,
   shortTtlWarning,
   type WaitParams,
 } from "./options.js";
-import { continuesWork, listGrants, parentLost, place, type Placement, selfDeadlock } from "./ownership.js";
+import { continuesWork, listedHandles, listGrants, type Listing, place, type Placement, retireCached } from "./ownership.js";
 import { awaitPause, openWithinLimit } from "./pause.js";
+import { registerInnerUses, requestGrant } from "./request.js";
 import type { AcquireSpec } from "./scope.js";
 import { HeldHandles, isUnsettled, settle } from "./shutdown.js";
-import { missingSlots } from "./slots.js";
-import { acrossSessions, awaitOutcome, throwIfCancelled, waitForCompletion } from "./waiting.js";
+import { acrossSessions, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** A caller waits at least this long for a release, even with a shorter `callTimeoutMs`. */
 const MIN_RELEASE_TIMEOUT_MS = 5000;
@@ -67,6 +66,7 @@ export class Core {
   readonly #sessions = new Set<Session>();
   readonly #held: HeldHandles;
   readonly #blocked: BlockedWaits;
+  readonly #cache: LockCache;
   #router: Router | undefined;
   #opening: SessionOpener | undefined;
   #closed: Promise<void> | undefined;
@@ -85,6 +85,7 @@ export class Core {
     const warn = (message: string): void => safeLogger(config.logger ?? console).warn?.(message);
     this.#held = new HeldHandles(this, warn);
     this.#blocked = new BlockedWaits(warn);
+    this.#cache = new LockCache(platform, config.telemetry);
     this.clusterCheck = new ClusterCheck(platform, credentials, this.log, this.lifetime.signal);
     this.#redirectPolicy = new RedirectPolicy(this.#baseUrls, config.trustedHosts, credentials);
     const warning = shortTtlWarning(config.ttlMs);
@@ -247,6 +248,7 @@ export class Core {
   async #drainAndClose(timeoutMs: number, release = false): Promise<void> {
     const closed = new HoldfastError("CLOSED", "the client is closed");
     this.closing.abort(closed);
+    this.#cache.close();
     this.#removeExitHook?.();
     if (!release && this.#held.size > 0) await this.#held.drain(timeoutMs);
     this.lifetime.abort(closed);
@@ -292,45 +294,46 @@ export class Core {
     const { claims } = spec;
     if (claims.length === 0) throw invalidArgument("claims", "a lock needs at least one name");
     checkNames(claims);
-    const origin = spec.block ? undefined : { site: new Error(), lockDelayMs: options.lockDelayMs ?? 0 };
     const placement = place(this, spec, options);
     const { owner, outer, group } = placement;
     const { attempt } = owner;
     const inherited = outer.find((handle) => handle.declaration !== undefined)?.declaration;
     const declaration = options.declaration ?? inherited ?? this.declared.get()?.declaration;
-    const wait = resolveWait({ ...options, declaration });
+    const wait = resolveWait(options, declaration);
     for (const handle of outer) handle.check();
     const closed = (continuesWork(placement) ? this.lifetime : this.closing).signal;
     const span = this.config.telemetry?.acquire(claims);
-    const stopWaiting = options.background ? undefined : this.#blocked.waiting(claims, owner);
+    const request = cacheRequest(spec, options, placement, wait);
+    let granted: Use | Hold | undefined = request && this.#cache.hit(request);
+    // A stack trace would cost more than the rest of a hit.
+    const site = spec.block || granted !== undefined ? undefined : new Error();
     const unreserve = (): void => group?.names.count(claims, -1);
-    let hold: Hold;
-    group?.join(claims);
-    try {
-      const signals = [wait.signal, ...outer.map((handle) => handle.hold.lossSignal), attempt?.signal, closed];
-      const send = (rest: WaitParams): Promise<Hold> => this.#acquire(placement, claims, rest, signals, span?.trace);
-      const reopen = (): Promise<Session> => {
-        throwIfCancelled(signals, formatClaims(claims));
-        return this.session([wait.signal, closed]);
-      };
-      hold = await this.processRef.until(acrossSessions(this, wait, reopen, send));
-    } catch (e) {
-      unreserve();
-      span?.end({ error: e instanceof HoldfastError ? e : undefined });
-      throw e;
-    } finally {
-      if (group !== undefined) group.pending--;
-      stopWaiting?.();
+    if (granted === undefined) {
+      const stopWaiting = options.background ? undefined : this.#blocked.waiting(claims, owner);
+      const send = (rest: WaitParams): Promise<Hold> => this.#send(placement, claims, rest, closed, span?.trace);
+      group?.join(claims);
+      try {
+        granted = await this.processRef.until(request === undefined ? send(wait) : this.#cache.acquire(request, send));
+      } catch (e) {
+        unreserve();
+        span?.end({ error: e instanceof HoldfastError ? e : undefined });
+        throw e;
+      } finally {
+        if (group !== undefined) group.pending--;
+        stopWaiting?.();
+      }
     }
+    const use = granted instanceof Use ? granted : undefined;
+    const hold = granted instanceof Use ? granted.grant.hold : granted;
     span?.end({ token: hold.token });
-    const handle: Handle = new HandleImpl(this, { hold, owner, outer, declaration, span: span?.hold?.(hold.id) });
-    if (group !== undefined && group.size > 1) owner.restrictTo(handle);
+    const handle: Handle = new HandleImpl(this, { hold, use, owner, declaration, span: span?.hold?.(hold.id) }, outer);
+    if (use !== undefined || (group !== undefined && group.size > 1)) owner.restrictTo(handle);
     if (attempt?.signal.aborted || closed.aborted) {
       await this.releaseQuietly(handle); // the `run` ended or the client closed after the lock was granted
       throwIfCancelled([attempt?.signal, closed], formatClaims(claims));
     }
     hold.used = true;
-    this.#held.add(handle.clientRef, origin);
+    this.#held.add(handle.clientRef, spec.block ? undefined : { site, lockDelayMs: wait.lockDelayMs });
     this.#blocked.add(handle.clientRef);
     if (attempt === undefined) return handle;
     handle.onLost((error) => attempt.onLost(error));
@@ -339,7 +342,26 @@ export class Core {
     return handle;
   }
 
-  async #acquire(
+  /** Acquires without the cache. `closed` is the signal with which a close cancels this acquire. */
+  #send(
+    placement: Placement,
+    claims: readonly Claim[],
+    wait: WaitParams,
+    closed: AbortSignal,
+    trace: TraceContext | undefined,
+  ): Promise<Hold> {
+    const { owner, outer } = placement;
+    // The acquire follows the loss of these grants from now on, so it must not meet a later use of them.
+    retireCached(outer);
+    const signals = [wait.signal, ...outer.map((handle) => handle.hold.lossSignal), owner.attempt?.signal, closed];
+    const reopen = (): Promise<Session> => {
+      throwIfCancelled(signals, formatClaims(claims));
+      return this.session([wait.signal, closed]);
+    };
+    return acrossSessions(this, wait, reopen, (rest) => this.#sendInSession(placement, claims, rest, signals, trace));
+  }
+
+  async #sendInSession(
     placement: Placement,
     claims: readonly Claim[],
     wait: WaitParams,
@@ -352,58 +374,29 @@ export class Core {
       const reentered = owner.state?.reenter(claims);
       if (reentered !== undefined) return reentered;
     }
-    const { clock } = this.platform;
-    const startedAt = clock();
+    const startedAt = this.platform.clock();
     const session = await this.session(signals, wait);
     const { busy } = session.context.transport.throttle;
     const rest = busy ? await awaitPause(this, session, formatClaims(claims), wait, startedAt, signals) : wait;
+    const cached = retireCached(listedHandles(placement, claims));
+    if (cached.length > 0) await registerInnerUses(this, cached, signals);
     throwIfCancelled(signals, formatClaims(claims));
-    const ownerState = owner.stateIn(session);
-    for (let retries = 0; ; ) {
-      const { parents, enclosing } = listGrants(placement, claims);
-      const tokens = parents.map((parent) => parent.token); // an upgrade may change them during the wait
-      const op = acquireOp(ownerState, claims, rest, parents, enclosing);
-      op.trace = trace;
-      if (rest.hasWaitLimit && rest.waitMs > 0) op.waitDeadline = clock() + rest.waitMs;
-      session.batcher.submit(op);
-      await awaitOutcome(this, session, op, rest, signals);
-      if (op.retryAfter !== undefined) {
-        const deadline = new Deadline(requestTimeout(wait, this.config), signals);
-        await raceAbort(deadline.signal, op.retryAfter).catch(() => undefined);
-        // The grant may be an orphan, which is released only while its owner is idle, so back off.
-        if (retries > 0) await sleep(backoff(retries), deadline.signal);
-        retries++;
-        deadline.dispose();
-        continue;
-      }
-      if (reachedWaitLimit(op.error) && !wait.hasWaitLimit) continue;
-      if (op.error?.reason === "SELF_DEADLOCK") throw selfDeadlock(claims, enclosing);
-      if (op.error?.reason === "PARENT_LOST") throw parentLost(op.error, parents);
-      if (op.error !== undefined) throw op.error;
-      const { hold } = op;
-      if (hold === undefined) throw new HoldfastError("INTERNAL", `${op.label}: GRANTED response has no grant`);
-      const unnumbered = hold.lost === undefined ? missingSlots(claims, hold.claims) : undefined;
-      if (unnumbered !== undefined) {
-        await this.#release(hold, trace).catch(() => undefined); // the release continues in the background
-        throw unnumbered;
-      }
-      hold.inheritFrom(parents.filter((parent, i) => hold.token === parent.token || hold.token === tokens[i]));
-      return hold;
-    }
+    const list = (): Listing => listGrants(placement, claims);
+    return await requestGrant(this, { owner: owner.stateIn(session), claims, wait: rest, list, signals, trace });
   }
 
-  /** Releases a handle. The grant is released with the last handle that shares it. */
+  /** Releases a handle. The grant is released with the last handle that shares it, unless the cache keeps it. */
   async release(handle: Handle): Promise<void> {
     if (!handle.markReleased()) return;
-    const { hold, owner } = handle;
+    const { hold, use, owner } = handle;
     this.config.telemetry?.released((this.platform.clock() - handle.acquiredAt) / 1000);
     owner.attempt?.delete(handle);
-    await this.#release(hold, handle.span?.trace);
+    const op = (use ?? hold).releaseRef();
+    if (op !== undefined) await this.sendRelease(hold.session, op, handle.span?.trace);
   }
 
-  async #release(hold: Hold, trace: TraceContext | undefined): Promise<void> {
-    const { session } = hold;
-    const op = hold.releaseRef();
+  /** Sends the release that dropping a reference has produced, if any, and waits for its result. */
+  async sendRelease(session: SessionView, op: Op | undefined, trace: TraceContext | undefined): Promise<void> {
     if (op === undefined || session.ended !== undefined) return;
     op.trace = trace;
     session.batcher.submit(op);

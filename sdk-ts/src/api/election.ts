@@ -45,7 +45,7 @@ export class Election {
     const { signal: resigned } = this.#candidacy;
     const either = new Deadline(Infinity, [merged.signal, resigned]);
     const handle = await this.#core
-      .acquire({ claims }, { ...merged, signal: either.signal, metadata: value, background: true })
+      .acquire({ claims }, { ...merged, signal: either.signal, metadata: value, background: true, cached: false })
       .finally(() => either.dispose());
     if (resigned.aborted) {
       await this.#core.releaseQuietly(handle);
@@ -76,7 +76,7 @@ export class Election {
     const [options, fn] = blockArguments("lead(value, options, fn)", args);
     const merged = mergeOptions(this.defaults, checkOptions(options, schemas.CAMPAIGN));
     const claim = { name: this.name, mode: "exclusive" } as const;
-    return await holdAcrossLosses(this.#core, claim, { ...merged, metadata: value }, (handle) => {
+    return await holdAcrossLosses(this.#core, claim, { ...merged, metadata: value, cached: false }, (handle) => {
       this.#term = handle;
       return fn(handle);
     });

@@ -2,12 +2,13 @@
 import { HoldfastError, type LostError, type LostReason } from "../errors.js";
 import { cancellationError, onAbort } from "../platform/abort.js";
 import { asyncDispose } from "../platform/dispose.js";
-import type { Platform } from "../platform/platform.js";
-import type { Hold, HoldWatcher } from "../session/state.js";
+import type { Hold } from "../session/state.js";
+import type { HoldWatcher } from "../session/watchers.js";
 import type { HoldSpan } from "../telemetry.js";
 import { type Claim, formatClaims, type Mode, type ReleaseRequest } from "../types.js";
 import { checkOptions } from "../validate.js";
 import { HandleRef } from "./abandoned.js";
+import type { Use } from "./cached_grant.js";
 import type { Declaration } from "./declaration.js";
 import { LostEvent } from "./handle_events.js";
 import type { ConvertOptions, Handle, Owner, RenewOptions } from "./interfaces.js";
@@ -18,25 +19,23 @@ import { convert, convertAll, renew, type UpdateCore } from "./updates.js";
 
 /** The part of `Core` that handles use. `Core` documents the members. */
 interface HandleCore extends UpdateCore {
-  readonly platform: Platform;
   release(handle: Handle): Promise<void>;
   runOutsideScope(fn: () => void): void;
   forget(ref: HandleRef): void;
 }
 
 /** What an acquire has produced. */
-interface Acquired extends Pick<Handle, "hold" | "owner" | "span" | "declaration"> {
-  /** The handles of its blocks and parents. */
-  readonly outer: readonly Handle[];
-}
+type Acquired = Pick<Handle, "hold" | "use" | "owner" | "span" | "declaration">;
 
 /** Implements `Handle`, which documents the members. Its fields are private so that loggers do not print the client. */
 export class HandleImpl extends EventTarget implements Handle {
   readonly #core: HandleCore;
-  readonly #acquired: Omit<Acquired, "outer">;
+  readonly #acquired: Acquired;
+  /** The hold, or a copy once a use is released, because the cached grant goes on without it (HF-32.9). */
+  #state: Pick<Hold, "token" | "claims" | "lost" | "notice">;
   readonly #acquiredAt: number;
   /** This handle's hold and those of its blocks and parents. */
-  readonly #holds: ReadonlySet<Hold>;
+  readonly #holds: readonly Hold[];
   readonly #watcher: HoldWatcher;
   readonly #ref: HandleRef;
   /** Aborts `signal` when any of `#holds` is lost. */
@@ -45,12 +44,14 @@ export class HandleImpl extends EventTarget implements Handle {
   #released = false;
   #releaseRequested = false;
 
-  constructor(core: HandleCore, { outer, ...acquired }: Acquired) {
+  /** `outer` has the handles of its blocks and parents. */
+  constructor(core: HandleCore, acquired: Acquired, outer: readonly Handle[]) {
     super();
     const { hold } = acquired;
     this.#core = core;
     this.#acquired = acquired;
-    this.#holds = new Set([hold, ...outer.map((handle) => handle.hold)]);
+    this.#state = hold;
+    this.#holds = [hold, ...outer.map((handle) => handle.hold)];
     this.#acquiredAt = core.config.telemetry === undefined ? 0 : core.platform.clock();
     this.#watcher = {
       lost: () => {
@@ -64,7 +65,7 @@ export class HandleImpl extends EventTarget implements Handle {
       releaseRequested: () => core.platform.defer(() => this.#dispatchReleaseRequest()),
       released: () => void this.markReleased(),
     };
-    this.#ref = new HandleRef(hold, acquired.owner.identity, this.#watcher, core);
+    this.#ref = new HandleRef(hold, acquired.use, acquired.owner.identity, this.#watcher, core);
     hold.watchers.add(this.#ref);
     // Defer the event so that the caller can add a listener first.
     if (hold.lost !== undefined) core.platform.defer(() => hold.notify("lost"));
@@ -73,6 +74,10 @@ export class HandleImpl extends EventTarget implements Handle {
 
   get hold(): Hold {
     return this.#acquired.hold;
+  }
+
+  get use(): Use | undefined {
+    return this.#acquired.use;
   }
 
   get clientRef(): HandleRef {
@@ -114,18 +119,19 @@ export class HandleImpl extends EventTarget implements Handle {
   }
 
   get releaseRequest(): ReleaseRequest | undefined {
-    const { notice, session } = this.hold;
+    const { notice } = this.#state;
+    const { session } = this.hold;
     if (notice === undefined) return undefined;
     const left = Math.max(0, session.validUntil(notice.deadline) - this.#core.platform.clock());
     return { cause: notice.cause, reason: notice.reason, revokeInMs: notice.deadline > 0 ? left : undefined };
   }
 
   get name(): string {
-    return this.hold.claims[0]?.name ?? this.hold.name;
+    return this.claims[0]?.name ?? this.hold.name;
   }
 
   get claims(): readonly Claim[] {
-    return this.hold.claims;
+    return this.#state.claims;
   }
 
   get slots(): readonly number[] {
@@ -133,7 +139,7 @@ export class HandleImpl extends EventTarget implements Handle {
   }
 
   get token(): bigint {
-    return this.hold.token;
+    return this.#state.token;
   }
 
   get grantId(): bigint {
@@ -180,11 +186,11 @@ export class HandleImpl extends EventTarget implements Handle {
   }
 
   get lost(): LostError | undefined {
-    return this.hold.lost;
+    return this.#state.lost;
   }
 
   get lostReason(): LostReason | undefined {
-    return this.hold.lost?.lostReason;
+    return this.lost?.lostReason;
   }
 
   get atRisk(): boolean {
@@ -221,14 +227,19 @@ export class HandleImpl extends EventTarget implements Handle {
   markReleased(): boolean {
     if (this.#released) return false;
     this.#released = true;
+    if (this.use !== undefined) {
+      const { token, claims, lost, notice } = this.hold;
+      this.#state = { token, claims, lost, notice };
+    }
     this.#core.forget(this.#ref);
     this.span?.end(this.lostReason);
     // Hand-over-hand locking would otherwise retain every handle of the chain.
     this.owner.prune();
     this.hold.watchers.delete(this.#ref);
-    for (const hold of this.#holds) hold.watchers.delete(this.#signalWatcher);
     // Capturing a stack trace is expensive, so create the error only if the signal is in use.
-    if (this.#controller !== undefined) this.#abort(releasedError(this.hold));
+    if (this.#controller === undefined) return true;
+    for (const hold of this.#holds) hold.watchers.delete(this.#signalWatcher);
+    this.#abort(releasedError(this.hold));
     return true;
   }
 
@@ -263,7 +274,7 @@ export class HandleImpl extends EventTarget implements Handle {
   }
 
   toJSON(): ReturnType<Handle["toJSON"]> {
-    const state = this.hold.lost !== undefined ? "lost" : this.#released ? "released" : "held";
+    const state = this.lost !== undefined ? "lost" : this.#released ? "released" : "held";
     return { claims: this.claims, token: String(this.token), ref: this.ref, state };
   }
 

@@ -10,6 +10,7 @@ import type { HoldSpan } from "../telemetry.js";
 import type { Claim, DeadlockAction, Mode, ReleaseRequest } from "../types.js";
 import type { HandleRef } from "./abandoned.js";
 import type { Identity, RunAttempt } from "./attempt.js";
+import type { Use } from "./cached_grant.js";
 import type { Declaration } from "./declaration.js";
 import type { HandleEvents } from "./handle_events.js";
 
@@ -38,7 +39,8 @@ export interface Lock {
    *
    * @throws `WAIT_LIMIT_REACHED` if `waitMs` elapses, or `HELD` if `waitMs` is 0 and the lock is
    * taken.
-   * @throws `SUSPENDED` instead of those two if a freeze, a move or a recovery is the cause (HF-4.14).
+   * @throws `SUSPENDED` instead of those two if a freeze, a move or a recovery is the cause (HF-4.14), or if the
+   * holder of a cached grant does not answer its recall within another 2 s (HF-32.15).
    * @throws `CANCELLED` if `signal` is aborted.
    * @throws `SELF_DEADLOCK` if it would wait for the lock of an enclosing block (HF-11.5).
    * @throws `DEADLOCK_VICTIM` if the wait is aborted to break a deadlock (HF-8.4).
@@ -102,7 +104,7 @@ export interface Handle extends EventTarget, AsyncDisposable {
   /**
    * The fencing token. Send it with every access to the protected resource (see
    * `@holdfast/client/fence`). It is greater than that of every earlier grant, except that
-   * re-entering a lock keeps its token (HF-5.4). An upgrade issues a new token.
+   * re-entering a lock keeps its token (HF-5.4), and so does reusing a cached one (HF-32.9). An upgrade issues a new token.
    */
   readonly token: bigint;
 
@@ -222,6 +224,9 @@ export interface Handle extends EventTarget, AsyncDisposable {
   /** @internal */
   readonly hold: Hold;
 
+  /** @internal Set if the grant is cached. */
+  readonly use: Use | undefined;
+
   /** @internal Local time of the acquire, or 0 if telemetry is disabled. */
   readonly acquiredAt: number;
 
@@ -322,7 +327,7 @@ export interface AcquireOptions extends Omit<ConvertOptions, "parent"> {
   notifyContention?: boolean | undefined;
   /**
    * Keeps the grant for up to 1 s after its release, and gives it to this client's next caller without a request.
-   * Reuse repeats the fencing token, and a crash blocks the name for the session's TTL. Default: false.
+   * Reuse repeats the fencing token, and a crash blocks the name for the session's TTL (HF-32.8). Default: false.
    */
   cached?: boolean | undefined;
   /** Makes the acquire part of a declared job (HF-11.28). Default: that of its parents or the enclosing `Declaration.run`. */

@@ -12,7 +12,7 @@ const MIN_RECOMMENDED_TTL_MS = 5000;
 const DEFAULT_CALL_TIMEOUT_MS = 10_000;
 const DEFAULT_CLOSE_TIMEOUT_MS = 10_000;
 /** The server's maximum wait limit. An unlimited wait is resubmitted each time this elapses. */
-const MAX_WAIT_MS = 24 * 3_600_000;
+export const MAX_WAIT_MS = 24 * 3_600_000;
 
 /** Options for `createClient`. Durations are in milliseconds. */
 export interface ClientOptions {
@@ -225,7 +225,7 @@ export type WaitParams = AcquireParams & {
 };
 
 /** Validates acquire options and applies their defaults. */
-export function resolveWait(options: AcquireOptions): WaitParams {
+export function resolveWait(options: AcquireOptions, declaration = options.declaration): WaitParams {
   const waitMs = checkWaitLimit(options.waitMs);
   return {
     waitMs: waitMs ?? MAX_WAIT_MS,
@@ -235,7 +235,7 @@ export function resolveWait(options: AcquireOptions): WaitParams {
     maxHoldMs: checkDuration("maxHoldMs", options.maxHoldMs),
     minHoldMs: checkDuration("minHoldMs", options.minHoldMs),
     notifyContention: options.notifyContention,
-    declaration: options.declaration,
+    declaration,
     lockDelayMs: checkDuration("lockDelayMs", options.lockDelayMs) ?? 0,
     onDeadlock: options.onDeadlock ?? "abort-wait",
     metadata: options.metadata ?? "",
@@ -245,7 +245,11 @@ export function resolveWait(options: AcquireOptions): WaitParams {
 
 /** Merges option objects. Later values override earlier ones unless they are `undefined`. */
 export function mergeOptions<T extends object = AcquireOptions>(...options: T[]): T {
-  return Object.fromEntries(options.flatMap(Object.entries).filter(([, value]) => value !== undefined)) as T;
+  const merged = {} as T;
+  for (const source of options) {
+    for (const name of Object.keys(source) as (keyof T)[]) if (source[name] !== undefined) merged[name] = source[name];
+  }
+  return merged;
 }
 
 /**

@@ -33,11 +33,12 @@ export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec,
   checkParent(core, parent);
   if (background) {
     if (owner ?? parent) throw invalidArgument("background", "cannot be combined with owner or parent");
-    return { owner: new OwnerImpl(core), outer: [], earlier: [] };
+    return unrelated(core);
   }
   if (owner && parent) throw invalidArgument("parent", "cannot be combined with owner");
   if (parent?.lost !== undefined) throw parent.lost; // also after its block has released it (HF-11.48)
   const scope = activeScope(core);
+  if ((scope ?? owner ?? parent) === undefined) return unrelated(core);
   const blocks = runningBlocks(scope, (owner ?? parent?.owner)?.blocks);
   const enclosing = handlesOf(blocks);
   const named = parent === undefined ? (owner?.parents.filter((handle) => handle.held) ?? []) : [parent];
@@ -53,22 +54,48 @@ export function place(core: LockCore, { claims, reentrant, block }: AcquireSpec,
   };
 }
 
-/** Reports whether an acquire belongs to work that already holds a lock, which may finish during a close (HF-11.9). */
-export function continuesWork({ owner, outer, earlier }: Placement): boolean {
-  return (owner.state?.holds.size ?? 0) > 0 || [...outer, ...earlier].some((handle) => handle.held);
+function unrelated(core: LockCore): Placement {
+  return { owner: new OwnerImpl(core), outer: [], earlier: [] };
 }
 
-/** Returns the grants that an acquire lists (HF-5.4, HF-5.5). */
-export function listGrants(
-  { owner, outer, earlier }: Placement,
-  claims: readonly Claim[],
-): { parents: Hold[]; enclosing: Hold[] } {
-  if (outer.length + earlier.length === 0) return { parents: [], enclosing: [] };
+/** Reports whether an acquire belongs to work that already holds a lock, which may finish during a close (HF-11.9). */
+export function continuesWork({ owner, outer, earlier }: Placement): boolean {
+  return (owner.state?.holds.size ?? 0) > 0 || outer.some(isHeld) || earlier.some(isHeld);
+}
+
+/** The grants that an acquire lists (HF-5.4, HF-5.5). */
+export interface Listing {
+  readonly parents: readonly Hold[];
+  readonly enclosing: readonly Hold[];
+}
+
+/** Returns the handles whose grants an acquire lists, unless they belong to its own owner. */
+export function listedHandles({ outer, earlier }: Placement, claims: readonly Claim[]): readonly Handle[] {
+  if (earlier.length === 0) return outer;
   // An earlier handle may have been handed to another task, so the request must be able to wait for it.
   const mayWaitFor = conflicting(claims);
-  const listed = grantsOf([...outer, ...earlier.filter((handle) => !mayWaitFor(handle))], owner, claims);
-  const entered = new Set(owner.parents.map((handle) => handle.hold));
+  return [...outer, ...earlier.filter((handle) => !mayWaitFor(handle))];
+}
+
+export function listGrants(placement: Placement, claims: readonly Claim[]): Listing {
+  const { owner } = placement;
+  const handles = listedHandles(placement, claims);
+  if (handles.length === 0) return { parents: [], enclosing: [] };
+  const listed = grantsOf(handles, owner, claims);
+  const entered = new Set(owner.parents.flatMap(holdsOf));
   return { parents: listed.filter((g) => entered.has(g)), enclosing: listed.filter((g) => !entered.has(g)) };
+}
+
+/** Retires the cached grants that `handles` are using, and returns them (HF-32.10). */
+export function retireCached(handles: readonly Handle[]): Hold[] {
+  const using = handles.filter((handle) => handle.use !== undefined && !handle.released);
+  for (const { use } of using) use?.grant.retire();
+  return using.map((handle) => handle.hold);
+}
+
+/** Returns the grants that represent a handle at the server (HF-32.14). */
+function holdsOf({ hold, use }: Handle): Hold[] {
+  return use?.registration === undefined ? [hold] : [hold, use.registration];
 }
 
 /**
@@ -114,14 +141,19 @@ export function parentLost(e: HoldfastError, parents: readonly Hold[]): Holdfast
   return first.lost ?? new LostError(names, first.token, lostReasonFromName(e.ended), e.message);
 }
 
-/** Returns the grants that other owners hold through `handles`, within the server's limit if possible. */
+/** Returns the grants that other owners hold through `handles`, within the server's limit if possible, for listing. */
 function grantsOf(handles: readonly Handle[], owner: Owner, claims: readonly Claim[]): Hold[] {
   const held = handles.filter((handle) => handle.owner.identity !== owner.identity && handle.held);
-  const grants = [...new Set(held.map((handle) => handle.hold))];
+  retireCached(held);
+  const grants = [...new Set(held.flatMap(holdsOf))];
   if (grants.length <= MAX_LISTED) return grants;
   // Overlapping grants are never omitted: the request would wait for them forever instead of being rejected.
   const required = grants.filter(overlapping(claims));
   return [...new Set([...required, ...grants])].slice(0, Math.max(MAX_LISTED, required.length));
+}
+
+function isHeld(handle: Handle): boolean {
+  return handle.held;
 }
 
 type ClaimTest = (holder: { readonly claims: readonly Claim[] }) => boolean;

@@ -14,6 +14,7 @@ import { HandleImpl } from "./handle.js";
 import type { BorrowedGrant, Handle } from "./interfaces.js";
 import { checkEagerResult } from "./lazy.js";
 import { OwnerImpl } from "./owner.js";
+import { retireCached } from "./ownership.js";
 import { activeScope, enter, handlesOf, runningBlocks, scopeOf } from "./scope.js";
 
 function refuse(): Promise<never> {
@@ -63,8 +64,10 @@ export async function under<T>(
   const outer = activeScope(core);
   const blocks = runningBlocks(outer);
   const owner = new OwnerImpl(core, {}, [], blocks, outer?.attempt);
-  const acquired = { hold, owner, outer: handlesOf(blocks), span: undefined, declaration: undefined };
-  const handle: Handle = new BorrowedHandle(core, acquired);
+  const enclosing = handlesOf(blocks);
+  retireCached(enclosing);
+  const acquired = { hold, use: undefined, owner, span: undefined, declaration: undefined };
+  const handle: Handle = new BorrowedHandle(core, acquired, enclosing);
   owner.restrictTo(handle);
   core.remember(handle.clientRef);
   const unlinks = [

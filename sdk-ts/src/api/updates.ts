@@ -6,19 +6,20 @@ import { convertOp, metadataOp, renewOp } from "../session/requests.js";
 import type { Op } from "../session/state.js";
 import type { Mode } from "../types.js";
 import type { ConvertOptions, Handle, RenewOptions } from "./interfaces.js";
-import { type Config, resolveWait } from "./options.js";
+import { resolveWait } from "./options.js";
 import { conversionParents, selfDeadlock } from "./ownership.js";
+import { RecallRetry } from "./recall.js";
+import { registerInnerUses, type RequestCore } from "./request.js";
 import type { LockCore } from "./scope.js";
 import { awaitOutcome, lockConversion, throwIfCancelled, waitForCompletion } from "./waiting.js";
 
 /** The part of `Core` that updates use. */
-export interface UpdateCore extends LockCore {
-  readonly config: Config;
-}
+export interface UpdateCore extends LockCore, RequestCore {}
 
 /** Extends the leases of a handle and of the parents whose token it inherited. */
 export async function renew(core: UpdateCore, handle: Handle, options: RenewOptions): Promise<void> {
   handle.check();
+  handle.use?.grant.retire();
   const { session, tokenSources } = handle.hold;
   // A parent in another session is borrowed, and `under` renews it.
   const leased = tokenSources.filter((parent) => parent.leaseDeadline > 0 && !parent.released && parent.session === session);
@@ -57,9 +58,12 @@ export async function convert(
   options: ConvertOptions,
 ): Promise<void> {
   handle.check();
-  const wait = resolveWait(options);
+  let wait = resolveWait(options);
   const { hold } = handle;
   const { session } = hold;
+  handle.use?.grant.retire();
+  if (handle.use?.inner) return; // HF-32.14
+  let recall: RecallRetry | undefined;
   for (;;) {
     await core.processRef.until(lockConversion(core, hold, name, wait));
     let op: Op;
@@ -71,6 +75,12 @@ export async function convert(
         return;
       }
       const parents = target === "drop" ? [] : conversionParents(core, handle, { name, mode: target }, options.parent);
+      const registering = registerInnerUses(core, parents, [wait.signal]);
+      if (registering !== undefined) {
+        await registering;
+        hold.unlockConversion();
+        continue; // the registrations must be listed too
+      }
       op = convertOp(hold, name, target, wait, parents);
       op.trace = handle.span?.trace;
       op.previousMode = hold.mode(name) ?? op.previousMode;
@@ -96,7 +106,12 @@ export async function convert(
       return;
     }
     if (op.error.reason === "SELF_DEADLOCK") throw selfDeadlock(handle.claims, []);
-    if (!reachedWaitLimit(op.error) || wait.hasWaitLimit) throw op.error;
+    if (reachedWaitLimit(op.error) && !wait.hasWaitLimit) continue;
+    if (!op.recalling) throw op.error;
+    recall ??= new RecallRetry(core.platform.clock);
+    const again = await core.processRef.until(recall.next(wait, [wait.signal], op.label));
+    if (again === undefined) throw op.error;
+    wait = again;
   }
 }
 

@@ -8,7 +8,7 @@ import type { Hold, Op, SessionView } from "../session/state.js";
 import { type Config, requestTimeout, type WaitParams } from "./options.js";
 
 /** The part of `Core` that waits use. */
-interface WaitCore {
+export interface WaitCore {
   readonly config: Config;
   readonly processRef: ProcessRef;
 }

@@ -3,6 +3,9 @@ import { createConnectTransport } from "@connectrpc/connect-web";
 
 import { suspendDetectingClock } from "./clock.js";
 import type { Platform } from "./platform.js";
+import { unmocked } from "./timers.js";
+
+const setImmediate = "setImmediate" in globalThis ? unmocked("setImmediate") : undefined;
 
 /** Returns the browser platform. The browser manages connections, so all channels share one transport. */
 export function webPlatform(): Platform {
@@ -31,8 +34,10 @@ export function webPlatform(): Platform {
  */
 const abortableFetch: typeof fetch = (url, init) => fetch(url, { ...init, redirect: "manual" });
 
-/** Returns a `setImmediate` substitute. It uses a `MessageChannel` because browsers throttle timers. */
+/** Returns `setImmediate` or a substitute, which uses a `MessageChannel` because browsers throttle timers. */
 function macrotaskScheduler(): (fn: () => void) => void {
+  // Node delivers up to 1,000 messages of a port in a row, so a channel would not let I/O run there.
+  if (setImmediate !== undefined) return (fn) => void setImmediate(fn);
   const ready: (() => void)[] = [];
   const channel = new MessageChannel();
   const next = (): void => {

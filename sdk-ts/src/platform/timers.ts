@@ -54,19 +54,31 @@ function unref(timer: Timer): Timer {
   return timer;
 }
 
+/** How long a `ProcessRef` keeps its timer for the next call. */
+const SPARE_TIMER_MS = 1000;
+
 /** Keeps the process alive while the application waits for a client. */
 export class ProcessRef {
   #pending = 0;
+  /** It is referenced exactly while a promise is pending. Creating one for each would slow down cached locks. */
   #timer: Timer | undefined;
+  readonly #dropSpareTimer = (): void => {
+    if (this.#pending === 0) this.stop();
+  };
 
   /** Keeps the process alive until the promise settles. */
   async until<T>(promise: PromiseLike<T>): Promise<T> {
-    if (this.#pending++ === 0) this.#timer = real.setInterval(() => undefined, MAX_TIMER_MS);
+    if (this.#pending++ === 0) this.#timer = this.#timer?.ref() ?? real.setInterval(this.#dropSpareTimer, SPARE_TIMER_MS);
     try {
       return await promise;
     } finally {
-      if (--this.#pending === 0) this.stop();
+      if (--this.#pending === 0) this.#unref();
     }
+  }
+
+  #unref(): void {
+    if (typeof this.#timer === "object") this.#timer.unref();
+    else this.stop();
   }
 
   /** Keeps the process alive while the consumer waits for an item, but not once it stops reading. */
@@ -85,5 +97,6 @@ export class ProcessRef {
   /** Lets the process exit even though promises are pending. */
   stop(): void {
     real.clearInterval(this.#timer);
+    this.#timer = undefined;
   }
 }

@@ -401,6 +401,7 @@ export class Batcher {
       this.session.downgrades.end(op, hold.id);
       if (!op.keepsConversionLock) hold.unlockConversion();
     }
+    op.onFinish?.();
     op.onDone?.();
   }
 

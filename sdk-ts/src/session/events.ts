@@ -25,7 +25,7 @@ import { retryDelay } from "../transport/retry.js";
 import type { Batcher } from "./batch.js";
 import type { SessionControl } from "./control.js";
 import type { OutcomeHandler } from "./outcome.js";
-import { renewOp } from "./requests.js";
+import { confirmOp } from "./requests.js";
 import type { Hold, Op } from "./state.js";
 
 /** After this many `STALE_REQUEST` responses, a request stops waiting for the stream to recover. */
@@ -122,6 +122,7 @@ export class EventStream {
         if (op === undefined) break;
         batcher.staleRequests.delete(id);
         batcher.markResponded(op);
+        op.waiting = true; // the event may have overtaken the QUEUED response
         if (e.error === undefined) session.outcomes.handleOutcome(op, e);
         else batcher.finish(op, errorFromProto(e.error)); // HF-4.15
         batcher.scheduleFlush();
@@ -193,10 +194,10 @@ export class EventStream {
   /**
    * Verifies a hold that predates the stream, since its loss may have been missed. The check is
    * normally a renewal, which fails if the grant has ended. A leased grant is read instead, because
-   * only the application may extend its lease.
+   * only the application may extend its lease. A marked grant is released or renewed within a second anyway (HF-32.10).
    */
   verifyHold(hold: Hold): void {
-    if (hold.grantIndex >= this.startIndex) return;
+    if (hold.grantIndex >= this.startIndex || hold.marked) return;
     if (hold.leaseDeadline === 0) {
       this.#verifyByRenewal(hold);
       return;
@@ -208,9 +209,7 @@ export class EventStream {
   }
 
   #verifyByRenewal(hold: Hold): void {
-    const op = renewOp(hold);
-    op.internal = true;
-    this.session.batcher.enqueue(op);
+    this.session.batcher.enqueue(confirmOp(hold));
   }
 
   /**

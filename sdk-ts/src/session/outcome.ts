@@ -24,6 +24,7 @@ export interface OutcomeReport {
   blockersTotal?: number;
   detail?: string;
   retryAfter?: Duration | undefined;
+  recalling?: boolean;
 }
 
 const KNOWN_OUTCOMES: ReadonlySet<string> = new Set(OUTCOME_REASONS);
@@ -86,6 +87,7 @@ export class OutcomeHandler {
           // Mark the loss before waking the caller, because the LOST event arrives later.
           op.hold?.markLost(lostReasonFromProto(report.ended), report.detail ?? "");
         }
+        op.recalling = report.outcome === Outcome.SUSPENDED && report.recalling === true;
         batcher.finish(op, outcomeError(op, report));
     }
   }

@@ -18,6 +18,8 @@ export interface AcquireParams {
   readonly maxHoldMs: number | undefined;
   readonly minHoldMs?: number | undefined;
   readonly notifyContention?: boolean | undefined;
+  /** Set only by the cache (HF-32.8). */
+  readonly cached?: boolean | undefined;
   readonly declaration?: { readonly id: string; readonly claims: readonly Claim[] } | undefined;
   readonly lockDelayMs: number;
   readonly onDeadlock: DeadlockAction;
@@ -40,6 +42,7 @@ export function acquireOp(
     onDeadlock: deadlockActionToProto(params.onDeadlock),
     metadata: params.metadata,
     notifyContention: params.notifyContention ?? false,
+    cached: params.cached ?? false,
     ...(declaration && { declaration: { id: declaration.id, claims: claimsToProto(declaration.claims) } }),
     parents: grantRefs(parents, owner),
     enclosing: grantRefs(enclosing, owner),
@@ -70,6 +73,13 @@ export function renewOp(hold: Hold, { leaseMs, minHoldMs }: Partial<AcquireParam
   if (leaseMs !== undefined) value.lease = durationToProto(leaseMs);
   if (minHoldMs !== undefined) value.minHold = durationToProto(minHoldMs);
   return new Op({ case: "renew", value }, hold.name, hold.owner, hold);
+}
+
+/** Builds the client's own renewal, which fails if the grant has ended and clears the mark of a cached one (HF-32.3). */
+export function confirmOp(hold: Hold): Op {
+  const op = renewOp(hold);
+  op.internal = true;
+  return op;
 }
 
 /** Builds a renewal that replaces the grant's metadata (HF-5.7). */

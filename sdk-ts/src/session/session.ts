@@ -161,14 +161,22 @@ export class Session implements SessionControl {
   checkDeadlines(): number | undefined {
     if (!this.alive()) return undefined;
     const now = this.context.platform.clock();
-    const overdue = this.renewedAt + this.ttlMs / 2;
-    if (overdue <= now) this.#setAtRisk(true);
+    if (this.atRiskAt(now)) this.#setAtRisk(true);
     let next = Math.min(now + MAX_CHECK_INTERVAL_MS, this.validUntil());
-    if (!this.atRisk) next = Math.min(next, overdue);
+    if (!this.atRisk) next = Math.min(next, this.#overdueAt);
     while (this.expiries.peek()?.check() !== undefined); // an expired hold removes itself from the heap
     next = Math.min(next, this.expiries.peek()?.validUntil() ?? next);
     this.nextCheckAt = Math.max(next, now + 1);
     return this.nextCheckAt - now;
+  }
+
+  /** Like `atRisk`, but does not depend on a timer having fired. */
+  atRiskAt(now: number): boolean {
+    return this.atRisk || this.#overdueAt <= now;
+  }
+
+  get #overdueAt(): number {
+    return this.renewedAt + this.ttlMs / 2;
   }
 
   #setAtRisk(atRisk: boolean): void {
@@ -217,7 +225,7 @@ export class Session implements SessionControl {
     if (this.ended !== undefined) return;
     const message = `session ${this.id} is lost: ${reason}: ${detail}`;
     const error = new HoldfastError("SESSION_EXPIRED", message);
-    error.expiredIdle = reason === "expired" && this.holds.size === 0;
+    error.expiredIdle = reason === "expired" && [...this.holds.values()].every((hold) => hold.cache?.idle);
     this.#end(error, reason, detail);
     this.context.log.error?.(message);
     if (notifyServer) this.abandoning = this.#abandon();

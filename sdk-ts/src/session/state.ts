@@ -12,7 +12,7 @@ import {
   OperationSchema,
   ReleaseRequestSchema,
 } from "../gen/holdfast/v1/lock_pb.js";
-import type { Blocker, Deadlines, Grant, ReleaseNotice, Stamp } from "../gen/holdfast/v1/types_pb.js";
+import { type Blocker, type Deadlines, type Grant, ReleaseCause, type ReleaseNotice, type Stamp } from "../gen/holdfast/v1/types_pb.js";
 import type { Logger } from "../logger.js";
 import { earlier, mergeNotice, type Notice } from "../notice.js";
 import type { Platform } from "../platform/platform.js";
@@ -22,6 +22,7 @@ import type { TraceContext } from "../telemetry.js";
 import type { Transport } from "../transport/transport.js";
 import { type Claim, covers, formatClaims, type Mode } from "../types.js";
 import { type ExpiryHeap, NameIndex } from "./hold_index.js";
+import type { HoldCache, HoldWatcher } from "./watchers.js";
 
 /** The dependencies and settings that the client passes to a session. */
 export interface SessionContext {
@@ -46,7 +47,9 @@ export interface SessionView {
   readonly expiries: ExpiryHeap<Hold>;
   readonly batcher: { submit(op: Op): void; enqueue(op: Op): void; abandon(op: Op): void };
   readonly downgrades: { begin(grantId: bigint): void };
+  newOwner(): OwnerState;
   alive(): boolean;
+  atRiskAt(now: number): boolean;
   validUntil(deadlineMs?: number): number;
   extendDeadline(deadlines: Deadlines): void;
   monitorDeadlines(): void;
@@ -81,6 +84,8 @@ export class Op {
   uncertain = false;
   /** Whether the operation is backing off, and none of its attempts was applied. */
   parked = false;
+  /** For an acquire, a local time before its first attempt. */
+  submittedAt = 0;
   /** For an acquire with a positive wait limit, the local time at which that expires. */
   waitDeadline = Infinity;
   /** Whether the operation is in one of the batcher's send queues. */
@@ -97,6 +102,8 @@ export class Op {
   keepsConversionLock = false;
   /** Set if an acquire's grant was unusable. The caller retries when this promise resolves. */
   retryAfter: Promise<void> | undefined;
+  /** Whether it was suspended only because of cached grants, which the server is recalling (HF-32.4). */
+  recalling = false;
   done = false;
   error: HoldfastError | undefined;
   /** The error of the last attempt to send the operation. */
@@ -111,6 +118,8 @@ export class Op {
   blockersTotal = 0;
   /** Wakes the caller when a result or an error is available. */
   onDone: (() => void) | undefined;
+  /** Informs the cache of the final result, whether or not a caller is waiting. */
+  onFinish: (() => void) | undefined;
 
   constructor(
     readonly request: OpRequest,
@@ -183,15 +192,6 @@ export class OwnerState {
   }
 }
 
-/** Callbacks through which a hold notifies its handles. */
-export interface HoldWatcher {
-  lost(): void;
-  atRisk(): void;
-  releaseRequested?(): void;
-  /** The client released the grant on behalf of its handles. */
-  released?(): void;
-}
-
 /** The client-side state of one grant. Reentrant acquires create more handles for the same hold. */
 export class Hold {
   readonly id: bigint;
@@ -218,6 +218,17 @@ export class Hold {
   maxHoldDeadline = 0;
   /** The most urgent release request so far. */
   notice: Notice | undefined;
+  /** Whether the grant was marked as cached when it arrived (HF-32.1). */
+  readonly cached: boolean;
+  /** Whether it may still have that mark, which a renewal or conversion clears. */
+  marked: boolean;
+  /** Whether any release request has arrived, even one that `notice` omits. */
+  recalled = false;
+  cache: HoldCache | undefined;
+  /** A local time before its request was first sent. */
+  readonly requestedAt: number;
+  /** Whether its request was queued. */
+  readonly waited: boolean;
   /** Whether the application may have worked under the grant. */
   used: boolean;
   /** The log index up to which a loss event may have been missed, or 0 if none was. */
@@ -244,6 +255,9 @@ export class Hold {
     this.id = grant.id;
     this.name = op?.label ?? formatClaims(claimsFromProto(grant.claims));
     this.used = grant.depth > 1;
+    this.cached = this.marked = op !== undefined && grant.cached;
+    this.requestedAt = op?.submittedAt ?? 0;
+    this.waited = op?.waiting ?? false;
     // Start from the request, because the server omits the claims of a grant that has already
     // ended. The request's slots are only preferences.
     const requested = op?.request.case === "acquire" ? claimsFromProto(op.request.value.claims) : [];
@@ -261,6 +275,7 @@ export class Hold {
   update(grant: Grant | undefined, stamp: Stamp | undefined): void {
     if (grant === undefined) return;
     if (grant.token > this.token) this.token = grant.token;
+    this.marked &&= grant.cached;
     const position = stampFromProto(stamp);
     const { index, offset } = this.#claimsStamp;
     const older = position.index < index || (position.index === index && position.offset < offset);
@@ -281,6 +296,9 @@ export class Hold {
   /** Records a release request, which may be a duplicate or out of order, and notifies the handles. */
   requestRelease(notice: ReleaseNotice | undefined): void {
     if (notice === undefined) return;
+    this.recalled = true;
+    this.cache?.recalled();
+    if (this.cached && notice.cause !== ReleaseCause.OPERATOR) return; // contention concerns only the cache (HF-32.9)
     this.notice = mergeNotice(this.notice, notice);
     this.#scheduleExpiry();
     for (const watcher of this.watchers) watcher.releaseRequested?.();
@@ -385,7 +403,8 @@ export class Hold {
     if (this.lost !== undefined || this.released) return;
     this.lost = new LostError(this.name, this.token, reason, detail);
     this.unregister();
-    this.session.context.onLoss(this);
+    if (!this.cache?.idle) this.session.context.onLoss(this);
+    this.#leaveCache();
     this.notify("lost");
     this.#lossController?.abort(this.lost);
     for (const dependent of this.#dependents ?? []) dependent.#loseWithParent(this.lost);
@@ -414,7 +433,14 @@ export class Hold {
   markReleased(): void {
     this.released = true;
     this.unregister();
+    this.#leaveCache();
     for (const watcher of [...this.watchers]) watcher.released?.();
+  }
+
+  #leaveCache(): void {
+    const { cache } = this;
+    this.cache = undefined;
+    cache?.ended();
   }
 
   /** Removes the hold from all indexes and wakes the conversions that wait for it. */
@@ -435,11 +461,13 @@ export class Hold {
     this.refCount--;
     if (this.refCount >= this.depth || this.lost !== undefined) return undefined;
     this.depth--;
+    const op = releaseOp(this.owner, this.id, this.name, !this.used);
     if (this.refCount === 0) {
       this.released = true;
       this.unregister();
+      if (this.cache !== undefined) op.onFinish = () => this.#leaveCache();
     }
-    return releaseOp(this.owner, this.id, this.name, !this.used);
+    return op;
   }
 
   /**

@@ -160,3 +160,15 @@ test("polling for a new leader does not keep the process alive", async () => {
   // The watch stays open, so the client would poll forever (HF-11.7).
   assert.equal(await program(uniqueName(), `await client.watch(name).next(); await sleep(1000);`), "");
 });
+
+test("HF-32.16: an idle cached grant does not keep the process alive, and is released at exit", async () => {
+  const n = uniqueName();
+  const output = await program(
+    n,
+    `
+    const use = () => lock.using({ cached: true }, () => sleep(1, undefined, { ref: false }));
+    await Promise.all([use(), use(), use()]);
+    console.log("done");`,
+  );
+  assert.deepEqual([output, await holders(n)], ["done", 0]);
+});
