@@ -40,7 +40,7 @@ interface Held {
 
 const UNSUPPORTED = "UNSUPPORTED";
 const EXTRAS = ["context", "context-cause", "worker", "unhandled", ...Object.keys(CLIENT_EXTRAS)];
-const FEATURES = ["deadline", "election", "pool", "group", "under", "explain", "run", "fence", "tls", "auth", ...EXTRAS];
+const FEATURES = ["deadline", "election", "pool", "group", "under", "explain", "run", "fence", "tls", "auth", "cached", ...EXTRAS];
 
 /** The objects created by earlier commands, keyed by the names that the runner assigned. */
 const clients = new Map<string, { client: web.Client; open: Open; owners: Map<string, node.Owner> }>();
@@ -215,6 +215,7 @@ async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
   if (open.flavor === "web" && (a.reentrant || a.inside !== "")) return { reason: UNSUPPORTED };
   const options: node.AcquireOptions = {
     ...definedFields(a, "waitMs", "priority", "leaseMs", "maxHoldMs", "lockDelayMs", "minHoldMs", "notifyContention"),
+    cached: a.cached,
     ...(a.releaseOwner ? { onDeadlock: "release-owner" } : {}),
     ...(a.background && !a.campaign ? { background: true } : {}),
     ...(a.metadata === "" || a.campaign ? {} : { metadata: a.metadata }),

@@ -67,8 +67,8 @@ function lockRows(l: LockInfo): Row[] {
   const counts = { holders, waiters, tombstones: l.tombstones.length, covered: l.coveredBy.length };
   const rows = [row({ what: "lock", name, ...counts, ...state })];
   for (const { sessionId: session, owner, mode, metadata, implied, grant, principal } of l.holders) {
-    const { id, token, depth } = grant;
-    const cells = { name, session, owner, mode: formatMode(mode), token, grant: id, depth };
+    const { id, token, depth, cached } = grant;
+    const cells = { name, session, owner, mode: formatMode(mode), token, grant: id, depth, cached };
     rows.push(row({ what: "holder", ...cells, metadata, implied, principal }));
   }
   for (const { sessionId: session, owner, mode, metadata, position, priority, converts, principal } of l.waiters) {
