@@ -14,7 +14,7 @@ import { PACKAGE, ROOT, Server } from "../support/server.js";
 
 const run = promisify(execFile);
 const TSC = path.join(PACKAGE, "node_modules/typescript/bin/tsc");
-const EXAMPLES = ["quickstart", "fencing", "election", "pool", "group", "readwrite", "hierarchy", "web-locks"];
+const EXAMPLES = ["quickstart", "fencing", "election", "pool", "group", "readwrite", "hierarchy", "cached", "web-locks"];
 const README = readFileSync(path.join(PACKAGE, "README.md"), "utf8");
 const INSTALL = `npm pack "$HOLDFAST/sdk-ts" --ignore-scripts && npm install ./holdfast-client-*.tgz`;
 const SNIPPETS = [...README.matchAll(/```[jt]s\n(.*?)```/gs)].map((found) => found[1]!);
