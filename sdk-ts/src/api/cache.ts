@@ -108,11 +108,18 @@ export class LockCache {
     const { clock } = this.platform;
     const start = clock();
     const turn = this.#slice.overrun(start);
+    if (request.entered.length > 0) {
+      // The entered uses may end during the turn, so the decision must precede it.
+      const inner = this.#take(request, start);
+      if (inner === undefined) return await send(wait);
+      await turn;
+      return inner;
+    }
     if (turn !== undefined) await turn;
     const now = turn === undefined ? start : clock();
     const hit = this.#take(request, now);
     if (hit !== undefined) return hit;
-    if (request.entered.length > 0 || isCancelled(request) || this.#bypassed(key, now)) return await send(wait);
+    if (isCancelled(request) || this.#bypassed(key, now)) return await send(wait);
     const entry = this.#entry(key);
     if (!request.exclusive || entry.sent === 0) {
       entry.sent++;

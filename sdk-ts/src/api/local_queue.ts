@@ -25,7 +25,7 @@ export class LocalQueue<T> {
   /** Resolves to what `serve` passes, or to undefined at `leavesAt` or on an abort. No signal may be aborted yet. */
   wait(leavesAt: number, signals: readonly AbortSignal[]): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
-      const unlinks = signals.map((signal) => onAbort(signal, () => this.#dismiss((other) => other === waiter)));
+      const unlinks = signals.map((signal) => onAbort(signal, () => this.#cancel(waiter)));
       const waiter: Waiter<T> = { leavesAt, resolve, reject, unlinks };
       this.#waiters.push(waiter);
       this.#schedule(leavesAt);
@@ -43,6 +43,11 @@ export class LocalQueue<T> {
     for (const waiter of this.#waiters.splice(0)) leave(waiter).reject(error);
     real.clearTimeout(this.#timer);
     this.#timerAt = Infinity;
+  }
+
+  #cancel(waiter: Waiter<T>): void {
+    this.#waiters.splice(this.#waiters.indexOf(waiter), 1);
+    leave(waiter).resolve(undefined);
   }
 
   #dismiss(leaves: (waiter: Waiter<T>) => boolean): void {

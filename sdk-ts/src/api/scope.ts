@@ -11,7 +11,7 @@ import { checkEagerFunction, checkEagerResult } from "./lazy.js";
 export interface AcquireSpec {
   readonly claims: readonly Claim[];
   /** Whether it enters the enclosing locks that overlap it. */
-  readonly reentrant?: boolean;
+  readonly reentrant?: boolean | undefined;
   /** Whether `using` releases the handle. Otherwise the acquire is plain, and the caller releases it. */
   readonly block?: boolean;
 }
@@ -115,7 +115,7 @@ export async function withLock<T>(
   options: AcquireOptions,
   fn: (handle: Handle) => T | Promise<T>,
 ): Promise<T> {
-  const handle = await core.acquire({ ...spec, block: true }, options);
+  const handle = await core.acquire({ claims: spec.claims, reentrant: spec.reentrant, block: true }, options);
   // If the enclosing `run` ends first, it aborts the signal but leaves the lock held until `fn`
   // ends.
   const unlink = handle.abortWith(handle.owner.attempt?.signal);
