@@ -22,7 +22,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 REQUIRE     := tools/make/require.sh
 export PATH := $(PATH):/usr/sbin:$(ROOT)/.cache/programs/bin
 
-include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.mk conformance.mk generate.mk soak.mk bench.mk tracing.mk integrations.mk deploy.mk formats.mk steps.mk)
+include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.mk conformance.mk generate.mk soak.mk bench.mk tracing.mk integrations.mk deploy.mk operator.mk formats.mk steps.mk)
 
 ## Build and run
 

@@ -22,6 +22,8 @@ const (
 // import packages in its own directory or a lower one.
 var layers = []string{
 	"test",
+	"operator",
+	"deploy/helm",
 	"cmd",
 	"internal/cli",
 	"holdfasttest",

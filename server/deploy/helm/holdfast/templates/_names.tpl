@@ -39,6 +39,11 @@ holdfast://node/{{ include "holdfast.name" . }}.{{ .Release.Namespace }}
 {{- with .Values.encryption.kmsKeyArn }}awskms://{{ . }}{{ end }}
 {{- end }}
 
+{{/* Empty unless the operator renders the chart. It restarts and scales the servers, and grows their volumes. */}}
+{{- define "holdfast.operated" -}}
+{{ if eq .Release.Service "holdfast-operator" }}true{{ end }}
+{{- end }}
+
 {{- define "holdfast.releaseLabels" -}}
 app.kubernetes.io/name: holdfast
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -10,8 +10,12 @@ spec:
   serviceName: {{ $name }}-peers
   # No pod is ready without a quorum, so they must start together. Updates still replace one at a time.
   podManagementPolicy: Parallel
+  {{- if include "holdfast.operated" . }}
+  updateStrategy: {type: OnDelete}
+  {{- else }}
   # Without a partition, a pod that is deleted out of turn would return with the old revision.
   updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
+  {{- end }}
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
     matchLabels: {{- $selector | nindent 6 }}

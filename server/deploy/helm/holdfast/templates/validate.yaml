@@ -110,9 +110,10 @@
 {{- $kubectl := print "kubectl -n " $namespace }}
 {{- $servers := lookup "apps/v1" "StatefulSet" $namespace $name }}
 {{- $running := dig "spec" "replicas" 0 $servers | int }}
+{{- $operated := include "holdfast.operated" $ }}
 
 {{- $persistence := .persistence }}
-{{- range dig "spec" "volumeClaimTemplates" list $servers }}
+{{- range empty $operated | ternary (dig "spec" "volumeClaimTemplates" list $servers) list }}
 {{- $size := .spec.resources.requests.storage }}
 {{- $growth := subf (include "holdfast.quantity" $persistence.size) (include "holdfast.quantity" $size) }}
 {{- if lt $growth 0.0 }}
@@ -154,7 +155,7 @@
 {{- end }}
 
 {{- if eq .recovery.step "none" }}
-{{- if le (mul 2 .replicas) $running }}
+{{- if and (not $operated) (le (mul 2 .replicas) $running) }}
 {{- fail (printf "replicas: going from %d to %d would lose the quorum; go to 5 first, and wait until there are 5 voters" $running (int .replicas)) }}
 {{- end }}
 {{- if and $.Release.IsInstall (lookup "v1" "ConfigMap" $.Release.Namespace (printf "%s-bootstrapped" $name)) }}

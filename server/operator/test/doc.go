@@ -1,0 +1,2 @@
+// Package test runs the operator against a Kubernetes control plane and real Holdfast nodes.
+package test
