@@ -56,24 +56,24 @@ cases:
       - 'call SessionService/OpenSession {"namespace":"NAMESPACE","ttl":"600s"} -> ok $s'
       - 'call Acquire {"sessionId":"$s.sessionId","name":"orders/42","cached":true} -> ok $x'
       - A: read lock orders/42 -> 1 holder cached=true
-      - A: try orders/42 -> pending $try
+      - A: try orders/42 -> SUSPENDED after=2s
       - wire A acquire -> calls min-ids=2
-      - A: acquire orders/42 wait=1ms -> pending $wait
-      - await $try -> SUSPENDED after=2s
-      - await $wait -> SUSPENDED after=2s
       - 'call Renew {"sessionId":"$s.sessionId","grantId":"$x.grant.id"} -> ok'
       - A: read lock orders/42 -> 1 holder; no holder cached=true
       - A: try orders/42 -> HELD
       - 'call SessionService/CloseSession {"sessionId":"$s.sessionId"} -> ok'
 
-  - name: upgrade is repeated like an acquire
+  - name: upgrade and expired wait are repeated too
     clauses: [HF-32.15]
     extra: [cached]
     steps:
       - 'call SessionService/OpenSession {"namespace":"NAMESPACE","ttl":"600s"} -> ok $s'
       - 'call Acquire {"sessionId":"$s.sessionId","name":"orders/42","mode":"MODE_SHARED","cached":true} -> ok'
       - A: acquire orders/42:S -> granted $a
+      - 'call Acquire {"sessionId":"$s.sessionId","owner":"other","name":"stock","cached":true} -> ok'
+      - A: acquire stock wait=1ms -> pending $w
       - A: convert $a orders/42 X wait=0s -> SUSPENDED after=2s
+      - await $w -> SUSPENDED after=2s
       - wire A convert -> calls min-ids=2
       - 'call SessionService/CloseSession {"sessionId":"$s.sessionId"} -> ok'
 
