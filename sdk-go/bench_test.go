@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -30,6 +31,54 @@ func BenchmarkDo(b *testing.B) {
 	})
 }
 
+// BenchmarkHit measures an acquire and release of one cached lock, which all callers share. The stub server
+// is asked for a new grant once a second.
+func BenchmarkHit(b *testing.B) {
+	do := func(ctx context.Context, l *Lock) error {
+		return l.Do(ctx, func(context.Context, *Handle) error { return nil })
+	}
+	reenter := func(ctx context.Context, l *Lock) error {
+		return l.Do(ctx, func(ctx context.Context, _ *Handle) error { return do(ctx, l) })
+	}
+	for _, bench := range []struct {
+		name    string
+		callers int
+		pair    func(context.Context, *Lock) error
+	}{{"Acquire", 1, acquireRelease}, {"Acquire", 64, acquireRelease}, {"Do", 1, do}, {"Do", 64, do}, {"Reenter", 1, reenter}} {
+		b.Run(fmt.Sprintf("%s/callers=%d", bench.name, bench.callers), func(b *testing.B) {
+			w := &benchService{cached: true}
+			l := w.client(b).ReentrantLock("orders/42", WithCached())
+			if err := bench.pair(b.Context(), l); err != nil {
+				b.Fatal(err)
+			}
+			b.ReportAllocs()
+			before := cpuTime()
+			b.ResetTimer()
+			runPairs(b, slices.Repeat([]*Lock{l}, bench.callers), bench.pair)
+			b.ReportMetric(float64(cpuTime()-before)/float64(b.N), "cpu-ns/op")
+			b.ReportMetric(float64(b.N)/float64(w.grants.Load()), "uses/grant")
+		})
+	}
+}
+
+// runPairs makes b.N pairs, with one caller for each lock.
+func runPairs(b *testing.B, locks []*Lock, pair func(context.Context, *Lock) error) {
+	var left atomic.Int64
+	left.Store(int64(b.N))
+	var wg sync.WaitGroup
+	for _, l := range locks {
+		wg.Go(func() {
+			for left.Add(-1) >= 0 {
+				if err := pair(b.Context(), l); err != nil {
+					b.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	b.StopTimer()
+}
+
 func benchPairs(b *testing.B, pair func(context.Context, *Lock) error) {
 	for _, callers := range []int{1, 16, 128, 512} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
@@ -45,20 +94,7 @@ func benchPairs(b *testing.B, pair func(context.Context, *Lock) error) {
 			b.ReportAllocs()
 			before, batches := cpuTime(), w.batches.Load()
 			b.ResetTimer()
-			var left atomic.Int64
-			left.Store(int64(b.N))
-			var wg sync.WaitGroup
-			for _, l := range locks {
-				wg.Go(func() {
-					for left.Add(-1) >= 0 {
-						if err := pair(b.Context(), l); err != nil {
-							b.Error(err)
-						}
-					}
-				})
-			}
-			wg.Wait()
-			b.StopTimer()
+			runPairs(b, locks, pair)
 			operations := 2 * float64(b.N)
 			b.ReportMetric(float64(cpuTime()-before)/operations, "cpu-ns/operation")
 			b.ReportMetric(operations/float64(w.batches.Load()-batches), "operations/batch")
@@ -104,6 +140,7 @@ func acquireRelease(ctx context.Context, l *Lock) error {
 // so that its own CPU time barely affects the measurement.
 type benchService struct {
 	commit  time.Duration
+	cached  bool // it marks every grant
 	batches atomic.Int64
 	grants  atomic.Int64
 	index   atomic.Uint64
@@ -188,14 +225,18 @@ func (w *benchService) granted(resp, operation, at, until []byte) []byte {
 		rest = rest[n:]
 	}
 	id := 1<<48 + uint64(w.grants.Add(1))
-	grant := 2*(1+protowire.SizeVarint(id)) + 2 + len(claim) + 2 + 2 + len(until)
+	var mark []byte
+	if w.cached {
+		mark = []byte{0x40, 1}
+	}
+	grant := 2*(1+protowire.SizeVarint(id)) + 2 + len(claim) + 2 + 2 + len(until) + len(mark)
 	body := 2 + 2 + grant + 2 + len(at)
 	resp = append(resp, 0x0a, byte(2+body), 0x12, byte(body),
 		0x08, byte(v1.Outcome_OUTCOME_GRANTED), 0x1a, byte(grant), 0x08)
 	resp = append(protowire.AppendVarint(resp, id), 0x10)
 	resp = append(protowire.AppendVarint(resp, id), 0x1a, byte(len(claim)))
 	resp = append(append(resp, claim...), 0x20, 1, 0x2a, byte(len(until)))
-	resp = append(append(resp, until...), 0x52, byte(len(at)))
+	resp = append(append(append(resp, until...), mark...), 0x52, byte(len(at)))
 	return append(resp, at...)
 }
 

@@ -47,6 +47,15 @@ func ExampleLock_Do() {
 	}
 }
 
+func ExampleWithCached() {
+	account := c.Lock("accounts/7", holdfast.WithCached())
+	for range 1000 { // about one request per second, until another process wants the lock
+		if err := account.Do(ctx, func(ctx context.Context, _ *holdfast.Handle) error { return work(ctx) }); err != nil {
+			log.Fatal(err)
+		}
+	}
+}
+
 func ExampleLock_TryAcquire() {
 	h, ok, err := c.Lock("reports/nightly").TryAcquire(ctx)
 	if err != nil {

@@ -64,6 +64,7 @@ type Cluster struct {
 	Dials            map[string]int
 	Watched          []*v1.WatchLocksResponse // initial events of every watch
 	Muted            bool                     // new streams stall after their first message
+	NeverMarks       bool                     // like a server without cached locks
 }
 
 // Call identifies an RPC that has reached a host.
@@ -104,6 +105,8 @@ type fakeGrant struct {
 	leaseDeadline   int64
 	maxHoldDeadline int64
 	metadata        string
+	cached          bool
+	notice          *v1.ReleaseNotice
 }
 
 type fakeWait struct {
@@ -111,7 +114,7 @@ type fakeWait struct {
 	request  uint64
 	acquire  *v1.AcquireRequest
 	convert  *v1.ConvertRequest
-	deadline int64
+	deadline int64 // 0 until it is queued
 }
 
 // New returns a cluster without hosts.

@@ -114,6 +114,7 @@ func (f *Cluster) applyNew(session uint64, s *fakeSession, id uint64, o *v1.Oper
 	if g == nil || g.session != session {
 		return notHolder()
 	}
+	g.cached = false
 	if g.lease > 0 {
 		g.leaseDeadline = f.now() + g.lease.Milliseconds()
 	}
@@ -155,12 +156,16 @@ func (f *Cluster) covered(g *fakeGrant, r *v1.AcquireRequest) bool {
 
 // grantable reports whether w conflicts with no grant of another owner, apart from its parents.
 func (f *Cluster) grantable(w *fakeWait) bool {
+	return (w.convert == nil || f.Grants[w.convert.GetGrantId()] != nil) && len(f.blockers(w)) == 0
+}
+
+func (f *Cluster) blockers(w *fakeWait) (ids []int64) {
 	claims := claimsOf(w.acquire)
 	owner := w.acquire.GetOwner()
 	if w.convert != nil {
 		g := f.Grants[w.convert.GetGrantId()]
 		if g == nil || w.convert.GetDrop() {
-			return g != nil
+			return nil
 		}
 		owner = g.owner
 		claims = []*v1.Claim{{Name: w.convert.GetName(), Mode: w.convert.GetMode()}}
@@ -168,10 +173,10 @@ func (f *Cluster) grantable(w *fakeWait) bool {
 	for id, g := range f.Grants {
 		parent := slices.ContainsFunc(w.acquire.GetParents(), func(p *v1.GrantRef) bool { return p.GetGrantId() == id })
 		if !parent && (g.session != w.session || g.owner != owner) && claimsConflict(g.claims, claims) {
-			return false
+			ids = append(ids, id)
 		}
 	}
-	return true
+	return ids
 }
 
 func claimsConflict(held, wanted []*v1.Claim) bool {
@@ -188,6 +193,9 @@ func claimsConflict(held, wanted []*v1.Claim) bool {
 func (f *Cluster) queueOrGrant(s *fakeSession, w *fakeWait, o *v1.Operation, wait *durationpb.Duration, stamp *v1.Stamp) *v1.OperationResult {
 	if f.grantable(w) && f.unrelated(w) {
 		return f.grant(w, stamp)
+	}
+	if onlyCached := f.recall(w); onlyCached && wait.AsDuration() == 0 {
+		return f.recalling(w, stamp)
 	}
 	if wait.AsDuration() == 0 {
 		return f.result(w, v1.Outcome_OUTCOME_HELD, stamp)
@@ -264,7 +272,8 @@ func (f *Cluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 		return f.granted(w, w.convert.GetGrantId(), stamp)
 	}
 	g := &fakeGrant{session: w.session, owner: w.acquire.GetOwner(), token: f.LastGrant, Depth: 1,
-		lease: w.acquire.GetLease().AsDuration(), metadata: w.acquire.GetMetadata()}
+		lease: w.acquire.GetLease().AsDuration(), metadata: w.acquire.GetMetadata(),
+		cached: w.acquire.GetCached() && w.deadline == 0 && !f.NeverMarks}
 	for _, c := range claimsOf(w.acquire) {
 		g.claims = append(g.claims, proto.CloneOf(c))
 	}
@@ -285,7 +294,7 @@ func (f *Cluster) grant(w *fakeWait, stamp *v1.Stamp) *v1.OperationResult {
 
 func (f *Cluster) grantProto(id int64) *v1.Grant {
 	g := f.Grants[id]
-	out := &v1.Grant{Id: id, Token: g.token, Depth: g.Depth, Deadlines: &v1.Deadlines{
+	out := &v1.Grant{Id: id, Token: g.token, Depth: g.Depth, Cached: g.cached, ReleaseRequested: g.notice, Deadlines: &v1.Deadlines{
 		SessionMs: f.Sessions[g.session].deadline, LeaseMs: g.leaseDeadline, MaxHoldMs: g.maxHoldDeadline}}
 	for _, c := range g.claims {
 		out.Claims = append(out.Claims, proto.CloneOf(c))
