@@ -307,6 +307,7 @@ cases:
       - await $w -> granted
       - A: hit stock nested -> granted $job; granted $b
       - A: release $job -> ok
+      - A: try stock cached patient -> HELD
       - A: convert $b stock S -> ok
       - A: try stock:S cached patient -> HELD
       - A: release $b -> ok
