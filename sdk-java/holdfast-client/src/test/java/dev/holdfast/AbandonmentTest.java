@@ -118,6 +118,22 @@ class AbandonmentTest {
   }
 
   @Test
+  void droppedUseOfACachedGrantIsCollected() {
+    HoldfastLock cached = lock.with(AcquireOptions.defaults().cached(true));
+    dropAHit(cached);
+    String warning = collect(name);
+    assertTrue(warning.contains("from the cache") && warning.contains("released in"), warning);
+  }
+
+  private static void dropAHit(HoldfastLock cached) {
+    long previous = 0;
+    for (Handle use = cached.acquire(); use.token() != previous; use = cached.acquire()) {
+      previous = use.token();
+      use.close(); // a slow machine can turn a hit into a miss
+    }
+  }
+
+  @Test
   void droppedHandleKeepsTheTimeThatItPromised() {
     long promised = lock.acquire().remaining().toSeconds();
     long kept = Long.parseLong(collect(name).replaceAll(".*released in (\\d+) s.*", "$1"));

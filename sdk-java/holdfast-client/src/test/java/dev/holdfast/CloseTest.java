@@ -125,6 +125,7 @@ class CloseTest {
       ended.join();
       if (args[2].equals("alone")) {
         client.lock(args[1] + "/async").acquireAsync().join().lost();
+        client.lock(args[1] + "/idle").acquire(AcquireOptions.defaults().cached(true).transferable()).close();
         System.out.println("started");
         return;
       }

@@ -43,7 +43,7 @@ class DocsTest {
         }
       }
     }
-    assertEquals(7, sources.size());
+    assertEquals(8, sources.size());
     compile(sources.values());
     return sources.entrySet().stream().map(e -> DynamicTest.dynamicTest(e.getKey(), () -> {
       String name = e.getValue().getFileName().toString().replace(".java", "");

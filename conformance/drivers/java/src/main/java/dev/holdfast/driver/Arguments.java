@@ -81,6 +81,7 @@ final class Arguments {
     o = a.hasMaxHoldMs() ? o.maxHold(Duration.ofMillis(a.getMaxHoldMs())) : o;
     o = a.hasMinHoldMs() ? o.minHold(Duration.ofMillis(a.getMinHoldMs())) : o;
     o = a.getNotifyContention() ? o.notifyContention(true) : o;
+    o = o.cached(a.getCached());
     o = a.hasLockDelayMs() ? o.lockDelay(Duration.ofMillis(a.getLockDelayMs())) : o;
     o = a.getReleaseOwner() ? o.onDeadlock(DeadlockAction.RELEASE_OWNER) : o;
     o = a.getBackground() ? o.transferable() : o;

@@ -177,7 +177,8 @@ final class Commands {
     return Driver.newBuilder().setSdk("java").setVersion("0.1.0")
         .addAllFlavors(List.of("sync", "async", "lock"))
         .addAllFeatures(List.of("deadline", "election", "explain", "run", "fence", "tls", "context", "unhandled",
-            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy", "pool", "group", "under", "virtual-threads"))
+            "auth", "lock-unlock-other", "abandon", "withdraw", "lazy", "pool", "group", "under", "virtual-threads",
+            "cached"))
         .build();
   }
 

@@ -135,7 +135,8 @@ final class Rows {
         "covered", l.coveredBy().size()));
     l.holders().forEach(h -> rows.add(row("what", "holder", "name", l.name(), "session", h.sessionId(), "owner",
         h.owner(), "mode", h.mode().letters(), "token", h.grant().token(), "grant", h.grant().id(), "depth",
-        h.grant().depth(), "metadata", h.metadata(), "implied", h.implied(), "principal", h.principal())));
+        h.grant().depth(), "metadata", h.metadata(), "implied", h.implied(), "principal", h.principal(),
+        "cached", h.grant().cached())));
     l.waiters().forEach(w -> rows.add(row("what", "waiter", "name", l.name(), "session", w.sessionId(), "owner",
         w.owner(), "mode", w.mode().letters(), "position", w.position(), "priority", w.priority(), "metadata",
         w.metadata(), "converts", w.converts(), "principal", w.principal())));

@@ -20,7 +20,7 @@ final class Abandonment extends PhantomReference<TrackedHandle> {
   private final long lockDelay;
   private final boolean leased;
 
-  /** Creates the record of a handle. {@code site} has the stack trace of the acquire. */
+  /** Creates the record of a handle. {@code site} has the stack trace of the acquire, or is null after a hit. */
   Abandonment(TrackedHandle tracked, ReferenceQueue<TrackedHandle> queue, Delivery delivery, AcquireOptions options,
       Throwable site) {
     super(tracked, queue);
@@ -56,6 +56,9 @@ final class Abandonment extends PhantomReference<TrackedHandle> {
   }
 
   private String caller() {
+    if (site == null) {
+      return "an unknown place (from the cache)";
+    }
     return Stream.of(site.getStackTrace())
         .filter(frame -> !frame.getClassName().startsWith("dev.holdfast.internal.")
             && !frame.getClassName().equals(Lockable.class.getName()))

@@ -17,7 +17,6 @@ import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.Outcomes;
-import dev.holdfast.internal.session.OwnerState;
 import dev.holdfast.internal.session.Session;
 import dev.holdfast.internal.transport.Backoff;
 import dev.holdfast.internal.transport.Throttle;
@@ -37,7 +36,7 @@ import java.util.stream.Stream;
 public final class AcquireCall implements PendingCall<Hold> {
   /** The server's maximum wait. An acquire without a wait limit is resubmitted after this time. */
   static final Duration MAX_WAIT = Duration.ofHours(24);
-  private static final Duration MIN_WAIT = Duration.ofMillis(1);
+  static final Duration MIN_WAIT = Duration.ofMillis(1);
   /** The server's request size limit. */
   private static final int MAX_REQUEST_BYTES = 256 << 10;
 
@@ -52,6 +51,7 @@ public final class AcquireCall implements PendingCall<Hold> {
   private final CompletableFuture<Hold> outcome = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
   private final long startedAt;
+  private final RecallRetry recallRetry = new RecallRetry();
   private volatile boolean moved; // the namespace has left the cluster of an earlier request
   private volatile boolean throttled; // the cluster was overloaded, so delays count against the wait limit
   private volatile boolean reopened; // the first session had expired unnoticed (HF-11.40)
@@ -145,17 +145,7 @@ public final class AcquireCall implements PendingCall<Hold> {
   }
 
   private boolean tryReenter() {
-    if (options.lease().isPresent()) {
-      return false;
-    }
-    core.lock.lock();
-    OwnerState ownerState;
-    try {
-      ownerState = owner.state();
-    } finally {
-      core.lock.unlock();
-    }
-    Hold hold = ownerState == null ? null : ownerState.reenter(claims);
+    Hold hold = options.lease().isPresent() ? null : owner.reenter(claims);
     return hold != null && outcome.complete(hold);
   }
 
@@ -245,14 +235,20 @@ public final class AcquireCall implements PendingCall<Hold> {
   }
 
   private void send(Session session) {
-    core.lock.lock();
-    OwnerState ownerState;
-    try {
-      ownerState = owner.state(session);
-    } finally {
-      core.lock.unlock();
+    CompletableFuture<Void> prepared = CachedUse.prepareRequest(owner, nesting, session);
+    if (prepared == CachedUse.READY) {
+      sendPrepared(session);
+      return;
     }
-    Op created = Op.acquire(ownerState, claims, options, remainingWait(), nesting.grants(session, claims));
+    prepared.thenRun(() -> sendPrepared(session)).exceptionally(e -> {
+      fail(e.getCause());
+      return null;
+    });
+  }
+
+  private void sendPrepared(Session session) {
+    Op created = Op.acquire(owner.state(session), claims, options, recallRetry.waitLimit(remainingWait()),
+        nesting.grants(session, claims));
     created.trace = trace;
     created.blocked = blocked;
     lock.lock();
@@ -279,6 +275,8 @@ public final class AcquireCall implements PendingCall<Hold> {
     } else if (reachedWaitLimit(created.error.reason()) && options.waitLimit().isEmpty()) {
       // Only the server's maximum wait has elapsed; the caller set no limit.
       resubmit(created, CompletableFuture.completedFuture(null));
+    } else if (recallRetry.shouldRepeat(created)) {
+      resubmit(created, recallRetry.pause(core.timers));
     } else if (created.error.reason() == Reason.PARENT_LOST) {
       fail(toLoss(created.error));
     } else if (created.error.reason() == Reason.SELF_DEADLOCK) {
@@ -376,7 +374,14 @@ public final class AcquireCall implements PendingCall<Hold> {
   /** Resubmits with a new request ID once {@code when} completes, unless the call was aborted. */
   private void resubmit(Op created, CompletableFuture<Void> when) {
     if (detachOp()) {
-      when.whenComplete((v, e) -> submit(created.ownerState.session));
+      Session session = created.ownerState.session;
+      when.whenComplete((v, e) -> {
+        if (session.hasEnded()) {
+          fail(session.ended);
+        } else {
+          submit(session);
+        }
+      });
     }
   }
 

@@ -9,6 +9,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
@@ -20,17 +21,35 @@ import java.util.function.Function;
  * the {@link Delivery} when it does. Any other kind of dependent stage counts as having received it.
  */
 final class AcquireFuture<T> extends CompletableFuture<T> {
+  private static final long POLL_INTERVAL = 50_000L;
+  private static final int MAX_POLLS = 10;
+
   private final ClientCore core;
   private final Delivery delivery;
   private final AtomicInteger stages = new AtomicInteger(); // direct dependents
   private volatile Runnable discard; // releases the grant; null until there is one
   private volatile boolean timedOut; // a call to get has timed out
 
-  /** Creates a future that calls {@code onDone} when it completes in any way. */
-  AcquireFuture(ClientCore core, Delivery delivery, Runnable onDone) {
+  /** Creates a future with no wait to cancel. */
+  AcquireFuture(ClientCore core, Delivery delivery) {
     this.core = core;
     this.delivery = delivery;
+  }
+
+  /** Creates a future that calls {@code onDone} when it completes in any way. */
+  AcquireFuture(ClientCore core, Delivery delivery, Runnable onDone) {
+    this(core, delivery);
     tracked(whenComplete((value, e) -> onDone.run()));
+  }
+
+  /**
+   * Waits for about 1 ms at most until the caller has added a stage or is blocked. An executor's thread often preempts
+   * the one that woke it, and a stage that is added after the completion runs on the caller's stack.
+   */
+  void awaitDependent() {
+    for (int i = 0; i < MAX_POLLS && getNumberOfDependents() == 0 && !isDone(); i++) {
+      LockSupport.parkNanos(POLL_INTERVAL);
+    }
   }
 
   /** Completes the future with a grant, or discards the grant if the future is already complete. */

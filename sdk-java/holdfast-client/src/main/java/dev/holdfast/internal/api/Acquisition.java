@@ -8,9 +8,10 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.WaitLimitException;
+import dev.holdfast.internal.cache.CacheKey;
 import dev.holdfast.internal.common.Labels;
+import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.Hold;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -21,22 +22,28 @@ import java.util.function.Function;
  * handle. Whatever fails on the way, the request is cancelled or the grant is released (HF-11.9).
  */
 final class Acquisition {
+  /** A loop of futures that are already complete would overflow the stack, so one hit in 32 goes to the executor. */
+  private static final int MAX_INLINE_HITS = 32;
+
   private final ClientCore core;
   private final List<Claim> claims;
   private final AcquireOptions options;
+  private final CacheKey key; // null unless the options allow caching
   private final String label;
   private final OwnerImpl owner;
   private final Nesting nesting;
   private final ThreadState calling;
-  private final boolean blocking;
+  private final boolean reentrant;
+  private final Thread blocked; // the thread that waits for the outcome, or null
   private final Thread thread; // see HandleImpl.thread
   private final RunScope run; // null outside a run
   private final RunScope attempt; // see HandleImpl.attempt
   private final Telemetry.AcquireSpan span;
   private final Delivery delivery = new Delivery();
-  /** The JVM decodes the stack trace only if it is logged. Null if a run releases the handle. */
-  private final Throwable site;
-  private volatile AcquireCall call; // null until started
+  private final boolean watched; // for garbage collection; false if a run releases the handle
+  /** The JVM decodes the stack trace only if it is logged. Null after a hit, which is faster than filling it in. */
+  private Throwable site;
+  private volatile PendingCall<Hold> call; // null until started, and after a hit
   private volatile HandleImpl handle; // null until granted
   private volatile TrackedHandle tracked; // keeps the handle reachable for an election
   private volatile CompletableFuture<?> future; // null for a blocking acquire
@@ -62,11 +69,21 @@ final class Acquisition {
     core = lock.core();
     claims = lock.claims();
     label = Labels.of(claims);
-    this.blocking = blocking;
+    reentrant = lock.reentrant();
+    blocked = blocking ? Thread.currentThread() : null;
     validate(o);
     calling = core.threadState();
     OwnerImpl named = o.isTransferable() ? null : o.owner().map(core::owner).orElse(threadOwner);
     HandleImpl parent = o.parent().map(core::parent).orElse(null);
+    options = declared(o, parent != null || named == null ? parent : named.parent);
+    CacheKey cacheKey = CacheKey.of(claims, options);
+    if (cacheKey != null && named != null && parent == null && named.handles.isEmpty()) {
+      named = new OwnerImpl(core, null, List.of(), calling.owner); // a view's thread starts afresh (HF-32.8)
+      calling.viewOwner = named;
+    } else if (named != null) {
+      cacheKey = null;
+    }
+    key = cacheKey;
     // A view passes the owner of the child that it has already opened on this thread.
     OwnerImpl existing = named != null && (parent == null || named.parent == parent) ? named : null;
     Nesting outer = existing != null ? existing.nesting() : parent == null ? Nesting.NONE : Nesting.under(parent);
@@ -88,8 +105,7 @@ final class Acquisition {
     if (run != null && parent != null && owner.root != runner && parent.isHeld()) {
       runner.hasOuterParent = true;
     }
-    options = declared(o);
-    site = run != null && parent == null ? null : new Throwable("the lock was acquired here");
+    watched = run == null || parent != null;
     span = core.telemetry.startAcquire(claims);
   }
 
@@ -114,8 +130,8 @@ final class Acquisition {
   }
 
   /** Adds the declaration of the parent, or else of the calling thread, unless the options have one (HF-11.28). */
-  private AcquireOptions declared(AcquireOptions o) {
-    Declaration inherited = owner.parent == null ? null : owner.parent.hold.declaration;
+  private AcquireOptions declared(AcquireOptions o, HandleImpl parent) {
+    Declaration inherited = parent == null ? null : parent.hold.declaration;
     Declaration implicit = inherited == null ? calling.declaration : inherited;
     return implicit == null || o.declaration().isPresent() ? o : o.declaration(implicit);
   }
@@ -127,10 +143,15 @@ final class Acquisition {
         throw Reason.CANCELLED.exception(label + ": the thread was interrupted");
       }
       delivery.expose();
+      Hold hit = tryCache();
+      if (hit != null) {
+        return granted(hit);
+      }
       start();
-      Duration timeout = AcquireCall.clientTimeout(core, options.waitLimit());
-      return granted(interruptible ? core.await(call, label, timeout)
-          : core.awaitUninterruptibly(call, label, timeout));
+      if (call instanceof CachedAcquire cached) {
+        cached.awaitTurn(label, interruptible);
+      }
+      return granted(core.await(call, label, AcquireCall.clientTimeout(core, options.waitLimit()), interruptible));
     } catch (Throwable e) {
       failed(e);
       throw e;
@@ -148,6 +169,10 @@ final class Acquisition {
    */
   <T> CompletableFuture<T> toFuture(Function<Handle, T> wrap, T ifBusy) {
     try {
+      Hold hit = tryCache();
+      if (hit != null) {
+        return completed(wrap.apply(granted(hit)));
+      }
       start();
       core.withTimeout(call, label, AcquireCall.clientTimeout(core, options.waitLimit()));
     } catch (Throwable e) {
@@ -170,8 +195,23 @@ final class Acquisition {
     return out;
   }
 
+  private <T> CompletableFuture<T> completed(T result) {
+    AcquireFuture<T> out = new AcquireFuture<>(core, delivery);
+    HandleImpl unused = handle;
+    Runnable grant = () -> out.grant(result, () -> unused.startRelease(true));
+    if (++calling.asyncHits % MAX_INLINE_HITS == 0) {
+      core.execute(() -> {
+        out.awaitDependent();
+        grant.run();
+      });
+    } else {
+      grant.run();
+    }
+    return out;
+  }
+
   private void cancelWait() {
-    AcquireCall started = call;
+    PendingCall<Hold> started = call;
     if (started != null && !started.outcome().isDone()) {
       started.abort(Reason.CANCELLED.exception(label));
     }
@@ -198,11 +238,30 @@ final class Acquisition {
     return this;
   }
 
+  /** Returns a cached grant that this acquire may use at once, or null (HF-32.9, HF-32.14). */
+  private Hold tryCache() {
+    if (key == null) {
+      return null;
+    }
+    Hold hit = nesting.isEmpty() ? core.cache.take(key) : reentrant ? CachedUse.enter(nesting, key, owner) : null;
+    if (hit != null) {
+      Telemetry.report(core.telemetry::cacheHit);
+    }
+    return hit;
+  }
+
   private void start() {
+    site = watched ? new Throwable("the lock was acquired here") : null;
     nesting.parents().forEach(parent -> parent.entered = true);
-    call = AcquireCall.start(core, owner, nesting, claims, options, span.trace(),
-        blocking ? Thread.currentThread() : null);
-    core.track(call).abortIfParentLost(); // the loss may have come before the call was registered
+    Function<AcquireOptions, AcquireCall> send =
+        sent -> AcquireCall.start(core, owner, nesting, claims, sent, span.trace(), blocked);
+    if (key != null && nesting.isEmpty()) {
+      call = core.track(CachedAcquire.start(core, key, options, blocked != null, send));
+    } else {
+      AcquireCall ordinary = send.apply(options.cached(false));
+      call = ordinary;
+      core.track(ordinary).abortIfParentLost(); // the loss may have come before the call was registered
+    }
     if (run != null) {
       run.add(call);
     }
@@ -211,13 +270,20 @@ final class Acquisition {
     }
   }
 
+  private HandleImpl newHandle(Hold hold) {
+    if (key != null && nesting.isEmpty() && hold.observer != null) {
+      CachedUse.start(hold, owner, blocked);
+    }
+    return new HandleImpl(core, hold, owner, nesting, thread);
+  }
+
   private TrackedHandle granted(Hold hold) {
-    handle = new HandleImpl(core, hold, owner, nesting, thread);
+    handle = newHandle(hold);
     handle.leadership = campaign;
     if (withdrawn) {
       throw Reason.CANCELLED.exception(label);
     }
-    if (claims.stream().anyMatch(Claim::numbered)) {
+    if (key == null && claims.stream().anyMatch(Claim::numbered)) {
       verifySlots(hold);
     }
     if (thread != null) {
@@ -233,7 +299,7 @@ final class Acquisition {
     }
     span.granted(hold.token);
     tracked = new TrackedHandle(handle, delivery);
-    if (site != null) {
+    if (watched) {
       core.handleWatcher.watch(tracked, delivery, options, site);
     }
     return tracked;
@@ -256,8 +322,9 @@ final class Acquisition {
   private void failed(Throwable e) {
     if (call != null) {
       cancelWait();
-      call.outcome().thenAccept(hold ->
-          (handle != null ? handle : new HandleImpl(core, hold, owner, nesting, thread)).startRelease(true));
+      call.outcome().thenAccept(hold -> (handle != null ? handle : newHandle(hold)).startRelease(true));
+    } else if (handle != null) {
+      handle.startRelease(true);
     }
     Telemetry.report(() -> span.failed(e instanceof HoldfastException known ? known.reason() : Reason.INTERNAL));
   }

@@ -4,6 +4,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.cache.LockCache;
 import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Log;
@@ -30,13 +31,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.SynchronousQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -44,7 +40,7 @@ import java.util.stream.Collectors;
 /**
  * State shared by a client's API objects: the current session, the router, threads and pending calls.
  *
- * <p>Thread-safe. {@link #lock} guards session opening and the mutable state of owners, and is taken before a
+ * <p>Thread-safe. {@link #lock} guards session opening and the runs of owners, and is taken before a
  * session lock.
  */
 public final class ClientCore {
@@ -58,10 +54,10 @@ public final class ClientCore {
   public final Router router;
   final ClusterCheck clusterCheck;
   final Telemetry telemetry;
-  private final Executor executor;
-  private final ExecutorService defaultExecutor; // null if the user supplied an executor
+  private final Callbacks callbacks;
   final ReentrantLock lock = new ReentrantLock();
-  private final SessionLock sessionLock = new SessionLock();
+  final SessionLock sessionLock = new SessionLock();
+  final LockCache cache;
   final HandleWatcher handleWatcher = new HandleWatcher(this);
   private final PerThread<ThreadState> threads = new PerThread<>();
   /** Unlike {@link #threads}, it ends with its thread, so that the locks of a thread that has died are collected. */
@@ -78,9 +74,9 @@ public final class ClientCore {
   public ClientCore(Config config) {
     config.validate();
     this.config = config;
-    defaultExecutor = config.executor == null ? newDaemonPool() : null;
-    executor = defaultExecutor == null ? config.executor : defaultExecutor;
+    callbacks = new Callbacks(config.executor);
     telemetry = Telemetry.of(config);
+    cache = new LockCache(sessionLock, timers, config.clock, () -> Telemetry.report(telemetry::cacheRecall));
     router = new Router(config, timers, ref -> {
       Session live = liveSession();
       if (live != null && live.clusterId.equals(ref.getClusterId())) {
@@ -94,47 +90,13 @@ public final class ClientCore {
     }
   }
 
-  private static ExecutorService newDaemonPool() {
-    return new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS,
-        new SynchronousQueue<>(), ClientCore::newCallbackThread);
-  }
-
-  private static Thread newCallbackThread(Runnable task) {
-    return ThreadTimers.daemon(task, "holdfast-callback");
-  }
-
-  /** Wraps a user's executor so that no task runs on the submitting thread, which handles renewals or network I/O. */
-  static Executor neverInline(Executor executor) {
-    return task -> {
-      AtomicReference<Thread> submitter = new AtomicReference<>(Thread.currentThread());
-      try {
-        executor.execute(() -> {
-          if (submitter.get() == Thread.currentThread()) {
-            newCallbackThread(task).start();
-          } else {
-            task.run();
-          }
-        });
-      } finally {
-        submitter.set(null); // the submitter may be a pool thread that legitimately runs the task later
-      }
-    };
-  }
-
   long callTimeout() {
     return config.callTimeout.toNanos();
   }
 
   /** Runs a task that may call user code. */
   void execute(Runnable task) {
-    try {
-      executor.execute(task);
-    } catch (RuntimeException e) {
-      if (defaultExecutor == null) {
-        Log.async(System.Logger.Level.WARNING, "executor rejected a callback; running it on a new thread", e);
-      }
-      newCallbackThread(task).start(); // the task must still run, and may block
-    }
+    callbacks.execute(task);
   }
 
   // Session management.
@@ -376,6 +338,10 @@ public final class ClientCore {
     return Await.uninterruptibly(call, label, timeout, router::lastError);
   }
 
+  <T> T await(PendingCall<T> call, String label, Duration timeout, boolean interruptible) {
+    return interruptible ? await(call, label, timeout) : awaitUninterruptibly(call, label, timeout);
+  }
+
   /**
    * Returns a user-facing future that is completed on the executor. If the user completes it first, the call is
    * aborted, and a result that arrives anyway is passed to {@code discard}.
@@ -413,6 +379,7 @@ public final class ClientCore {
       return;
     }
     try {
+      cache.close();
       if (!release) {
         List.copyOf(pendingCalls).stream().filter(this::refuses).forEach(call -> call.abort(closedError()));
         openHandles.awaitNone(handle -> handle.thread != Thread.currentThread() && !handle.isAbandoned(), nanos);
@@ -480,9 +447,7 @@ public final class ClientCore {
     } finally {
       router.close();
       timers.close();
-      if (defaultExecutor != null) {
-        defaultExecutor.shutdown();
-      }
+      callbacks.close();
     }
   }
 

@@ -10,6 +10,7 @@ import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.Session;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
@@ -30,6 +31,7 @@ final class ConvertCall implements PendingCall<Void> {
   private final ConvertOptions options;
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
   private final ReentrantLock lock = new ReentrantLock(); // taken before the session lock
+  private final RecallRetry recallRetry = new RecallRetry();
   private CompletableFuture<Void> slot;
   private List<Hold> parents = List.of(); // the request's parents (HF-5.4); set before queueing
   private Op op;
@@ -53,10 +55,15 @@ final class ConvertCall implements PendingCall<Void> {
         throw Reason.INVALID_ARGUMENT.exception(name + ": only the process that acquired a grant can convert it");
       }
       Nesting under = options.parent().map(core::parent).map(Nesting::under).orElse(Nesting.NONE);
-      Op.Outer outer = new Nesting(under.parents(), List.of()).inside(blocked.around(handle.claims()), handle.owner())
-          .grants(handle.hold.session, handle.claims());
-      conversion.parents = Stream.concat(outer.parents().stream(), outer.enclosing().stream()).toList();
-      conversion.queue();
+      Nesting nesting = new Nesting(under.parents(), List.of()).inside(blocked.around(handle.claims()), handle.owner());
+      CachedUse.prepareRequest(handle.owner(), nesting, handle.hold.session).thenRun(() -> {
+        Op.Outer outer = nesting.grants(handle.hold.session, handle.claims());
+        conversion.parents = Stream.concat(outer.parents().stream(), outer.enclosing().stream()).toList();
+        conversion.queue();
+      }).exceptionally(e -> {
+        conversion.outcome.completeExceptionally(e.getCause());
+        return null;
+      });
     } catch (InvalidArgumentException e) {
       conversion.outcome.completeExceptionally(e);
     }
@@ -67,6 +74,7 @@ final class ConvertCall implements PendingCall<Void> {
   static ConvertCall downgrade(ClientCore core, HandleImpl handle, String name, int handles) {
     ConvertCall conversion = new ConvertCall(core, handle, name, Mode.SHARED, ConvertOptions.defaults());
     conversion.consenting = handles;
+    handle.retireGrant();
     conversion.queue();
     return conversion;
   }
@@ -131,6 +139,9 @@ final class ConvertCall implements PendingCall<Void> {
   /** Returns the operation to send, or null if it would only weaken a mode that other handles rely on. */
   private Op buildOp(Hold hold) {
     Mode before = hold.mode(name);
+    if (handle.use != null && handle.use.isInner() && before != null) {
+      return null; // HF-32.14
+    }
     if (hold.handleCount > consenting && before != null) {
       if (mode == null) {
         return null;
@@ -142,7 +153,8 @@ final class ConvertCall implements PendingCall<Void> {
     }
     boolean throughSix = mode != null && before != null && !mode.covers(before) && !before.covers(mode);
     Mode target = throughSix ? Mode.SHARED_INTENTION_EXCLUSIVE : mode;
-    Op created = Op.convert(hold, name, target, options, options.waitLimit().orElse(AcquireCall.MAX_WAIT), parents);
+    Duration wait = recallRetry.waitLimit(options.waitLimit().orElse(AcquireCall.MAX_WAIT));
+    Op created = Op.convert(hold, name, target, options, wait, parents);
     created.trace = handle.span.trace();
     created.previousMode = before;
     created.finalMode = throughSix ? mode : null;
@@ -161,15 +173,23 @@ final class ConvertCall implements PendingCall<Void> {
       outcome.complete(null);
     } else if (AcquireCall.reachedWaitLimit(created.error.reason()) && options.waitLimit().isEmpty()
         && !outcome.isDone()) {
-      lock.lock();
-      try {
-        op = null;
-      } finally {
-        lock.unlock();
-      }
+      forgetOp();
       queue(); // only the server's maximum wait has elapsed; the caller set no limit
+    } else if (!outcome.isDone() && recallRetry.shouldRepeat(created)) {
+      forgetOp();
+      core.track(this); // closing the client discards the timer
+      recallRetry.pause(core.timers).thenRun(this::queue);
     } else {
       outcome.completeExceptionally(created.error);
+    }
+  }
+
+  private void forgetOp() {
+    lock.lock();
+    try {
+      op = null;
+    } finally {
+      lock.unlock();
     }
   }
 

@@ -52,7 +52,7 @@ final class Detached {
   // Acquire.
 
   private DetachedAcquire start(Lockable lock, DetachedOptions o) {
-    if (lock.options() != AcquireOptions.defaults()) {
+    if (lock.options().cached(false) != AcquireOptions.defaults()) {
       throw Reason.INVALID_ARGUMENT.exception(new Details().field("lock", "no options")
           .message("lock: a detached acquire cannot use the options of the lock").hint("pass DetachedOptions"));
     }

@@ -42,7 +42,7 @@ final class ElectionImpl implements Election {
 
   /** Each campaign is a separate candidate, and any thread may resign. */
   private AcquireOptions campaignOptions(String value) {
-    return lock.options().metadata(value).transferable();
+    return lock.options().metadata(value).transferable().cached(false);
   }
 
   private Acquisition enter(Acquisition campaign) {

@@ -17,6 +17,8 @@ import java.util.Set;
  * <p>In the first two cases, it finally releases all other locks if no thread is left in the program's code. Until
  * then, it also keeps a handle that a second thread has used.
  *
+ * <p>In every case, it first releases the idle cached grants, and turns caching off.
+ *
  * <p>It waits for at most the close timeout, and the locks that remain expire. It never closes the client, because
  * the hooks of frameworks run at the same time and may still need it.
  */
@@ -54,6 +56,7 @@ final class ExitHook extends Thread {
 
   @Override
   public void run() {
+    core.cache.close();
     Set<HandleImpl> held = Set.copyOf(core.openHandles.list()); // a busy program never stops acquiring others
     core.openHandles.list().stream().filter(this::isUnused).forEach(handle -> handle.startRelease(false));
     long timeout = Await.saturatedNanos(core.config.closeTimeout);

@@ -7,6 +7,7 @@ import dev.holdfast.LostReason;
 import dev.holdfast.Mode;
 import dev.holdfast.RenewOptions;
 import dev.holdfast.errors.HoldfastException;
+import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.ReleaseRequest;
 import dev.holdfast.internal.common.Cancellable;
@@ -17,19 +18,21 @@ import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.Session;
 import dev.holdfast.internal.transport.CallErrors;
 import java.time.Duration;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 
 /** Implements {@link Handle} as one counted reference to a {@link Hold}. See {@link TrackedHandle}. Thread-safe. */
 final class HandleImpl implements Handle {
   private static final AtomicLong NEXT_SEQUENCE = new AtomicLong();
 
   final Hold hold;
+  final CachedUse use; // null unless the cache manages the grant
   /** Orders an owner's handles: earlier ones enclose later ones. */
   final long sequence = NEXT_SEQUENCE.getAndIncrement();
   volatile Nesting nesting;
@@ -37,7 +40,6 @@ final class HandleImpl implements Handle {
   final Thread thread;
   private final ClientCore core;
   private final OwnerImpl owner;
-  private final long acquiredAt = System.nanoTime();
   volatile Telemetry.HoldSpan span = Telemetry.HoldSpan.NONE;
   private final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
@@ -51,6 +53,10 @@ final class HandleImpl implements Handle {
   volatile Abandonment abandonment; // only a reachable reference is enqueued; null if the handle is not watched
   private volatile ThreadHandles enclosed; // null without a thread
   private volatile boolean released; // written under the session's lock
+  private LastState lastState; // null unless it is a released use of a cached grant; written before released
+
+  /** What a released use keeps reporting, while its grant goes on to other uses (HF-32.9). */
+  private record LastState(long token, List<Claim> claims, LostException lost, Optional<ReleaseRequest> request) {}
 
   HandleImpl(ClientCore core, Hold hold, OwnerImpl owner, Nesting nesting, Thread thread) {
     this.core = core;
@@ -58,6 +64,8 @@ final class HandleImpl implements Handle {
     this.owner = owner;
     this.nesting = nesting;
     this.thread = thread;
+    CachedUse ownersUse = owner.use;
+    use = ownersUse != null && ownersUse.hold == hold ? ownersUse : null;
     listeners = hold.addListeners();
     owner.handles.put(sequence, this);
     listeners.loss.thenRun(this::onLost);
@@ -65,6 +73,7 @@ final class HandleImpl implements Handle {
 
   private void onLost() {
     unlink();
+    core.openHandles.remove(this);
     if (entered) {
       AcquireCall.abortChildren(core, this);
     }
@@ -74,8 +83,29 @@ final class HandleImpl implements Handle {
   void enclose(ThreadHandles ofThread) {
     enclosed = ofThread;
     ofThread.add(this);
-    if (listeners.loss.isDone()) {
+    if (hasSignalledLoss()) {
       unlink();
+    }
+  }
+
+  boolean hasSignalledLoss() {
+    return listeners.loss.isDone();
+  }
+
+  /** Returns the grants that a request lists for this handle. */
+  Stream<Hold> grants() {
+    return use == null ? Stream.of(hold) : use.grants();
+  }
+
+  /** Keeps a cached grant from being reused, unless this handle is released (HF-32.10). */
+  void retireGrant() {
+    hold.session.lock();
+    try {
+      if (use != null && !released) {
+        use.retire();
+      }
+    } finally {
+      hold.session.unlock();
     }
   }
 
@@ -116,17 +146,19 @@ final class HandleImpl implements Handle {
 
   @Override
   public String toString() {
-    return "Handle[" + hold.name + ", token " + hold.token + ", grant " + ref() + "]";
+    return "Handle[" + hold.name + ", token " + token() + ", grant " + ref() + "]";
   }
 
   @Override
   public List<Claim> claims() {
-    return hold.claims;
+    List<Claim> claims = hold.claims; // read first, because a later use can change it only after the release
+    return released && lastState != null ? lastState.claims : claims;
   }
 
   @Override
   public long token() {
-    return hold.token;
+    long token = hold.token; // read first, as in claims
+    return released && lastState != null ? lastState.token : token;
   }
 
   @Override
@@ -200,7 +232,7 @@ final class HandleImpl implements Handle {
   public Optional<LostReason> lostReason() {
     hold.session.lock();
     try {
-      return Optional.ofNullable(hold.lost).map(e -> e.lostReason());
+      return Optional.ofNullable(lastState != null ? lastState.lost : hold.lost).map(e -> e.lostReason());
     } finally {
       hold.session.unlock();
     }
@@ -247,7 +279,7 @@ final class HandleImpl implements Handle {
   public Optional<ReleaseRequest> releaseRequest() {
     hold.session.lock();
     try {
-      return hold.releaseRequest();
+      return lastState != null ? lastState.request : hold.releaseRequest();
     } finally {
       hold.session.unlock();
     }
@@ -257,13 +289,19 @@ final class HandleImpl implements Handle {
 
   @Override
   public void release() {
-    Await.uninterruptibly(startRelease(false), releaseTimeout(), this::releaseTimeoutError);
+    CompletableFuture<Void> done = startRelease(false);
+    if (done.state() != Future.State.SUCCESS) {
+      Await.uninterruptibly(done, releaseTimeout(), this::releaseTimeoutError);
+    }
   }
 
   @Override
   public CompletableFuture<Void> releaseAsync() {
-    CompletableFuture<Void> out = new CompletableFuture<>();
     CompletableFuture<Void> done = startRelease(false);
+    if (hold.cached && done.isDone()) {
+      return done;
+    }
+    CompletableFuture<Void> out = new CompletableFuture<>();
     Cancellable timeoutTimer = done.isDone() ? Cancellable.NOOP
         : core.timers.schedule(releaseTimeout(), () -> done.completeExceptionally(releaseTimeoutError()));
     done.whenComplete((v, e) -> {
@@ -289,12 +327,12 @@ final class HandleImpl implements Handle {
 
   /** Drops this handle's reference to the hold, and sends a release if one is due. See {@link Op#unused}. */
   CompletableFuture<Void> startRelease(boolean discarded) {
-    CompletableFuture<Void> done = new CompletableFuture<>();
     Session session = hold.session;
     Op op = null;
     session.lock();
     try {
       if (!released) {
+        lastState = hold.cached ? new LastState(hold.token, hold.claims, hold.lost, hold.releaseRequest()) : null;
         released = true;
         hold.listeners.remove(listeners);
         unlink();
@@ -302,7 +340,7 @@ final class HandleImpl implements Handle {
           owner.root.victim = true;
         }
         hold.used |= !discarded;
-        op = hold.releaseHandle();
+        op = use == null ? hold.releaseHandle() : use.release();
         if (op != null && session.ended == null) {
           op.trace = span.trace();
           op.unused = !hold.used;
@@ -310,7 +348,9 @@ final class HandleImpl implements Handle {
         } else {
           op = null; // no release is due, or the grant ended with the session
         }
-        session.afterUnlock(() -> Telemetry.report(() -> span.onRelease().accept(System.nanoTime() - acquiredAt)));
+        if (span != Telemetry.HoldSpan.NONE) {
+          session.afterUnlock(() -> Telemetry.report(span.onRelease()));
+        }
       }
     } finally {
       session.unlock();
@@ -321,9 +361,9 @@ final class HandleImpl implements Handle {
       run.remove(this);
     }
     if (op == null) {
-      done.complete(null);
-      return done;
+      return CompletableFuture.completedFuture(null);
     }
+    CompletableFuture<Void> done = new CompletableFuture<>();
     Op sent = op;
     sent.done.whenComplete((v, e) -> {
       if (sent.error == null || isSessionEnd(sent.error.reason())) {
@@ -342,7 +382,9 @@ final class HandleImpl implements Handle {
 
   @Override
   public void close() {
-    Await.forever(Borrower.verify(this));
+    if (hold.isBorrowed()) {
+      Await.forever(Borrower.verify(this));
+    }
     HoldfastException lost = null;
     hold.session.lock();
     try {
@@ -391,47 +433,13 @@ final class HandleImpl implements Handle {
       return CompletableFuture.failedFuture(Await.withCallerStack(error));
     }
     CompletableFuture<Void> out = new CompletableFuture<>();
-    upgradeNext(claimsToConvert(Mode.EXCLUSIVE).iterator(), options, out);
+    Conversions.upgradeNext(this, Conversions.claimsToConvert(hold, Mode.EXCLUSIVE).iterator(), options, out);
     return out;
-  }
-
-  /**
-   * Returns the claims not in the given mode. An upgrade during another conversion includes all claims, because
-   * that conversion may be about to weaken one.
-   */
-  private List<Claim> claimsToConvert(Mode mode) {
-    hold.session.lock();
-    try {
-      if (hold.converting && mode == Mode.EXCLUSIVE) {
-        return hold.claims;
-      }
-      hold.pinModes(hold.claims.stream().filter(c -> c.mode() == mode).toList());
-      return hold.claims.stream().filter(c -> c.mode() != mode).toList();
-    } finally {
-      hold.session.unlock();
-    }
-  }
-
-  /** Upgrades the remaining claims in sequence, stopping on failure or cancellation. */
-  private void upgradeNext(Iterator<Claim> rest, ConvertOptions options, CompletableFuture<Void> out) {
-    if (!rest.hasNext()) {
-      out.complete(null);
-      return;
-    }
-    CompletableFuture<Void> conversion = convertAsync(rest.next().name(), Mode.EXCLUSIVE, options);
-    out.whenComplete((v, e) -> conversion.cancel(false)); // no effect if already complete
-    conversion.whenComplete((v, e) -> {
-      if (e == null) {
-        upgradeNext(rest, options, out);
-      } else {
-        out.completeExceptionally(e);
-      }
-    });
   }
 
   private void convertAll(Mode mode, ConvertOptions options) {
     check();
-    for (Claim c : claimsToConvert(mode)) {
+    for (Claim c : Conversions.claimsToConvert(hold, mode)) {
       convert(c.name(), mode, options);
     }
   }

@@ -20,14 +20,14 @@ final class HandleWatcher {
     this.core = core;
   }
 
-  /** Starts to watch an open handle. {@code site} has the stack trace of the acquire. */
+  /** Starts to watch an open handle. {@code site} has the stack trace of the acquire, or is null. */
   void watch(TrackedHandle tracked, Delivery delivery, AcquireOptions options, Throwable site) {
     tracked.handle.abandonment = new Abandonment(tracked, collected, delivery, options, site);
     schedule(POLL_INTERVAL);
   }
 
   private void schedule(long delay) {
-    if (polling.compareAndSet(false, true)) {
+    if (!polling.get() && polling.compareAndSet(false, true)) {
       core.timers.schedule(delay, this::poll);
     }
   }

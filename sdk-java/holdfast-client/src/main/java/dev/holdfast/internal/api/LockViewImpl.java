@@ -62,7 +62,7 @@ final class LockViewImpl implements LockView {
     return lock.options().parent().map(core::parent)
         .flatMap(parent -> locked().values().stream().flatMap(Deque::stream)
             .map(locked -> locked.handle.handle.owner()).filter(owner -> owner.parent == parent).findAny())
-        .orElseGet(() -> core.threadState().owner);
+        .orElseGet(() -> core.threadState().viewOwner);
   }
 
   private void acquire(AcquireOptions options, boolean interruptible) {

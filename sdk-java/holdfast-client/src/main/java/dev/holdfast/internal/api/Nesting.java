@@ -40,6 +40,9 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
 
   /** Enters the enclosing handles that overlap the request, and their parents. */
   Nesting reenter(List<Claim> request) {
+    if (isEmpty()) {
+      return this;
+    }
     Stream<HandleImpl> entered = enclosing.stream().filter(handle -> handle.hold.overlaps(request))
         .flatMap(handle -> Stream.concat(Stream.of(handle), handle.nesting.parents.stream()));
     return new Nesting(unreleased(Stream.concat(parents.stream(), entered)), enclosing);
@@ -59,18 +62,22 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
     return null;
   }
 
+  boolean isEmpty() {
+    return parents.isEmpty() && enclosing.isEmpty();
+  }
+
   Stream<HandleImpl> handles() {
     return Stream.concat(parents.stream(), enclosing.stream());
   }
 
   /** Returns the held grants to list in a request. A grant that is both entered and enclosing is a parent. */
   Op.Outer grants(Session session, List<Claim> request) {
-    if (parents.isEmpty() && enclosing.isEmpty()) {
+    if (isEmpty()) {
       return Op.Outer.NONE;
     }
     List<Hold> held = handles()
         .filter(handle -> (handle.hold.session == session || handle.hold.isBorrowed()) && handle.isHeld())
-        .map(handle -> handle.hold).distinct().collect(Collectors.toCollection(ArrayList::new));
+        .flatMap(HandleImpl::grants).distinct().collect(Collectors.toCollection(ArrayList::new));
     int segments = request.stream().mapToInt(claim -> claim.name().split("/", -1).length).sum();
     int max = Math.min(MAX_GRANTS, MAX_REQUEST_SIZE / segments - 1);
     if (held.size() > max) {
@@ -79,7 +86,7 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
       int overlapping = (int) held.stream().filter(hold -> hold.overlaps(request)).count();
       held = held.subList(0, Math.max(max, overlapping));
     }
-    Set<Hold> entered = parents.stream().filter(handle -> !handle.isReleased()).map(handle -> handle.hold)
+    Set<Hold> entered = parents.stream().filter(handle -> !handle.isReleased()).flatMap(HandleImpl::grants)
         .collect(Collectors.toSet());
     Map<Boolean, List<Hold>> split = held.stream().collect(Collectors.partitioningBy(entered::contains));
     return new Op.Outer(split.get(true), split.get(false));

@@ -25,7 +25,9 @@ final class OpenHandles {
     } finally {
       lock.unlock();
     }
-    handle.lost().thenRun(() -> remove(handle));
+    if (handle.hasSignalledLoss()) { // a later loss removes the handle itself
+      remove(handle);
+    }
     return true;
   }
 

@@ -40,6 +40,8 @@ final class OpenTelemetryHooks implements Telemetry {
   private final Tracer tracer;
   private final LongCounter acquires;
   private final LongCounter losses;
+  private final LongCounter cacheHits;
+  private final LongCounter cacheRecalls;
   private final DoubleHistogram wait;
   private final DoubleHistogram held;
 
@@ -51,6 +53,10 @@ final class OpenTelemetryHooks implements Telemetry {
         .setDescription("Acquires by outcome").build();
     losses = meter.counterBuilder("holdfast.client.losses")
         .setDescription("Locks lost while they were held, by reason").build();
+    cacheHits = meter.counterBuilder("holdfast.client.cache.hits")
+        .setDescription("Acquires that reused a cached grant").build();
+    cacheRecalls = meter.counterBuilder("holdfast.client.cache.recalls")
+        .setDescription("Cached grants that the server recalled").build();
     wait = meter.histogramBuilder("holdfast.client.acquire.duration").setUnit("s")
         .setDescription("Time from the call to the outcome of an acquire").build();
     held = meter.histogramBuilder("holdfast.client.hold.duration").setUnit("s")
@@ -113,10 +119,11 @@ final class OpenTelemetryHooks implements Telemetry {
         span.end();
       });
     }
-    return new HoldSpan(traceContext(span), nanos -> {
+    long acquiredAt = System.nanoTime();
+    return new HoldSpan(traceContext(span), () -> {
       span.setAttribute(END, "released"); // ignored if a loss has already ended the span
       span.end();
-      held.record(seconds(nanos));
+      held.record(seconds(System.nanoTime() - acquiredAt));
     });
   }
 
@@ -140,6 +147,16 @@ final class OpenTelemetryHooks implements Telemetry {
   @Override
   public void lost(LostReason reason) {
     losses.add(1, Attributes.of(REASON, reason.toString()));
+  }
+
+  @Override
+  public void cacheHit() {
+    cacheHits.add(1);
+  }
+
+  @Override
+  public void cacheRecall() {
+    cacheRecalls.add(1);
   }
 
   private static double seconds(long nanos) {

@@ -1,6 +1,8 @@
 package dev.holdfast.internal.api;
 
+import dev.holdfast.Claim;
 import dev.holdfast.Owner;
+import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.OwnerState;
 import dev.holdfast.internal.session.Session;
 import java.util.ArrayDeque;
@@ -10,8 +12,7 @@ import java.util.NavigableMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 
 /**
- * An owner that persists across sessions; {@link OwnerState} holds its state in the current one. Mutable state is
- * guarded by the core's lock unless noted.
+ * An owner that persists across sessions; {@link OwnerState} holds its state in the current one. Thread-safe.
  */
 final class OwnerImpl implements Owner {
   final ClientCore core;
@@ -23,7 +24,7 @@ final class OwnerImpl implements Owner {
   final OwnerImpl root;
   /** Handles that are neither released nor known to be lost, by {@link HandleImpl#sequence}. Thread-safe. */
   final NavigableMap<Long, HandleImpl> handles = new ConcurrentSkipListMap<>();
-  /** Active runs, outermost first. */
+  /** Active runs, outermost first. Guarded by the core's lock. */
   final Deque<RunScope> runs = new ArrayDeque<>(0);
   /** A lock acquired in the outermost run was lost to deadlock resolution. */
   volatile boolean victim;
@@ -31,7 +32,9 @@ final class OwnerImpl implements Owner {
   volatile boolean hasOuterParent;
   /** What enclosed the acquire that created this owner. Cleared when the owner's last handle ends. */
   volatile List<HandleImpl> enclosing = List.of();
-  private OwnerState ownerState;
+  /** The use of a cached grant that this owner was created for, or null. Written under the session lock once shared. */
+  volatile CachedUse use;
+  private OwnerState ownerState; // guarded by the session lock
 
   OwnerImpl(ClientCore core) {
     this(core, null, List.of(), null);
@@ -52,14 +55,39 @@ final class OwnerImpl implements Owner {
 
   /** Returns the owner's state in the current session, or null if there is none or it is retired. */
   OwnerState state() {
-    return ownerState == null || ownerState.isRetired() ? null : ownerState;
+    core.sessionLock.lock();
+    try {
+      return ownerState == null || ownerState.isRetired() ? null : ownerState;
+    } finally {
+      core.sessionLock.unlock();
+    }
   }
 
   /** Returns the owner's state in a session, creating it if necessary. */
   OwnerState state(Session session) {
-    if (ownerState == null || ownerState.session != session || ownerState.isRetired()) {
-      ownerState = session.newOwnerState();
+    core.sessionLock.lock();
+    try {
+      if (state() == null || ownerState.session != session) {
+        ownerState = session.newOwnerState();
+      }
+      return ownerState;
+    } finally {
+      core.sessionLock.unlock();
     }
-    return ownerState;
+  }
+
+  /** Adds a reference to a hold that covers the claims, or returns null. It is atomic with the end of a use. */
+  Hold reenter(List<Claim> claims) {
+    core.sessionLock.lock();
+    try {
+      return state() == null ? null : ownerState.reenter(claims);
+    } finally {
+      core.sessionLock.unlock();
+    }
+  }
+
+  /** Takes the owner key of a cached grant, or returns it if the state is null. See {@link CachedUse}. */
+  void borrow(OwnerState state) {
+    ownerState = state;
   }
 }

@@ -17,6 +17,7 @@ final class RenewCall implements PendingCall<Void> {
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
 
   static RenewCall start(HandleImpl handle, RenewOptions options) {
+    handle.retireGrant(); // before the check, so that the renewal cannot reach a later use
     handle.check();
     options.metadata().ifPresent(
         metadata -> AcquireCall.validate(handle.claims(), AcquireOptions.defaults().metadata(metadata)));

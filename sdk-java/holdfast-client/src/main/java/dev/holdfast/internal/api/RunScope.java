@@ -2,6 +2,7 @@ package dev.holdfast.internal.api;
 
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
+import dev.holdfast.internal.common.PendingCall;
 import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -11,13 +12,13 @@ import java.util.concurrent.locks.ReentrantLock;
 /** Tracks the acquires and handles of one attempt of {@code client.run}. Thread-safe. */
 final class RunScope {
   private final ReentrantLock lock = new ReentrantLock();
-  private final Set<AcquireCall> pending = new HashSet<>();
+  private final Set<PendingCall<?>> pending = new HashSet<>();
   private final Set<HandleImpl> handles = new LinkedHashSet<>(); // unreleased, in acquisition order
   private boolean cancelled; // new acquires are aborted
   private boolean ended; // new handles are refused
 
   /** Tracks an acquire, or aborts it if the run was cancelled. */
-  void add(AcquireCall acquire) {
+  void add(PendingCall<?> acquire) {
     boolean late;
     lock.lock();
     try {
@@ -32,7 +33,7 @@ final class RunScope {
     }
   }
 
-  private void untrack(AcquireCall acquire) {
+  private void untrack(PendingCall<?> acquire) {
     lock.lock();
     try {
       pending.remove(acquire);
@@ -41,7 +42,7 @@ final class RunScope {
     }
   }
 
-  private static void abort(AcquireCall acquire) {
+  private static void abort(PendingCall<?> acquire) {
     acquire.abort(endedError());
   }
 
@@ -73,7 +74,7 @@ final class RunScope {
 
   /** Aborts pending and future acquires. */
   void cancel() {
-    List<AcquireCall> toAbort;
+    List<PendingCall<?>> toAbort;
     lock.lock();
     try {
       cancelled = true;

@@ -9,7 +9,6 @@ import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
-import java.util.function.LongConsumer;
 
 /** Instrumentation hooks that isolate the client from the optional OpenTelemetry dependency. */
 interface Telemetry {
@@ -31,9 +30,9 @@ interface Telemetry {
     }
   }
 
-  /** The trace context of a handle's operations, and a hook that receives its hold time in nanoseconds. */
-  record HoldSpan(TraceContext trace, LongConsumer onRelease) {
-    static final HoldSpan NONE = new HoldSpan(TraceContext.NONE, nanos -> { });
+  /** The trace context of a handle's operations, and a hook that records its release. */
+  record HoldSpan(TraceContext trace, Runnable onRelease) {
+    static final HoldSpan NONE = new HoldSpan(TraceContext.NONE, () -> { });
   }
 
   /** A no-op implementation. */
@@ -50,6 +49,10 @@ interface Telemetry {
   AcquireSpan startAcquire(List<Claim> claims);
 
   void lost(LostReason reason);
+
+  default void cacheHit() {}
+
+  default void cacheRecall() {}
 
   /** Runs a hook on a path that must continue if it throws, such as a release or a loss. */
   static void report(Runnable hook) {

@@ -22,14 +22,19 @@ final class ThreadHandles {
   private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
   private final NavigableSet<HandleImpl> newestFirst =
       new TreeSet<>(Comparator.comparingLong(handle -> -handle.sequence));
-  private final ClaimIndex<HandleImpl> byName = new ClaimIndex<>();
+  private ClaimIndex<HandleImpl> byName; // null until the thread has had more than MAX_RECENT handles
   private final Deque<HandleImpl> lost = new ArrayDeque<>(0); // the newest that are lost but still open
 
   void add(HandleImpl handle) {
     lock.lock();
     try {
       newestFirst.add(handle);
-      byName.add(handle, handle.claims());
+      if (byName != null) {
+        byName.add(handle, handle.claims());
+      } else if (newestFirst.size() > MAX_RECENT) {
+        byName = new ClaimIndex<>();
+        newestFirst.forEach(open -> byName.add(open, open.claims()));
+      }
     } finally {
       lock.unlock();
     }
@@ -40,7 +45,9 @@ final class ThreadHandles {
     lock.lock();
     try {
       newestFirst.remove(handle);
-      byName.remove(handle);
+      if (byName != null) {
+        byName.remove(handle);
+      }
       lost.remove(handle);
       if (wasLost && !handle.isReleased()) {
         lost.addFirst(handle);
@@ -67,6 +74,9 @@ final class ThreadHandles {
   List<HandleImpl> around(List<Claim> request) {
     lock.lock();
     try {
+      if (newestFirst.isEmpty()) {
+        return List.of();
+      }
       return newestFirst.size() <= MAX_RECENT ? List.copyOf(newestFirst)
           : Stream.concat(newestFirst.stream().limit(MAX_RECENT), byName.overlapping(request).stream()).toList();
     } finally {

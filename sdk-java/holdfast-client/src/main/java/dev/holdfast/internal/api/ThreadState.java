@@ -4,15 +4,20 @@ import dev.holdfast.Declaration;
 
 /** What a client knows about one thread. Only that thread uses the mutable fields. */
 final class ThreadState {
-  /** The owner of the thread's view locks. It also tracks the thread's blocking runs. */
+  /** Tracks the thread's blocking runs. */
   final OwnerImpl owner;
+  /** The owner of the thread's view locks. Each use of a cached grant needs a new one. */
+  OwnerImpl viewOwner;
   final ThreadHandles handles = new ThreadHandles();
   /** The outermost declaration that the thread is running under, or null. */
   Declaration declaration;
   /** The current attempt of the thread's outermost blocking run, or null. */
   RunScope attempt;
+  /** The number of the thread's asynchronous acquires that were cache hits. */
+  long asyncHits;
 
   ThreadState(ClientCore core) {
     owner = new OwnerImpl(core);
+    viewOwner = owner;
   }
 }

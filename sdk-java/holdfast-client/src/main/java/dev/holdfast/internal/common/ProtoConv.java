@@ -159,7 +159,7 @@ public final class ProtoConv {
 
   public static GrantInfo toGrantInfo(TypesProto.Grant g) {
     return new GrantInfo(g.getId(), g.getToken(), toClaims(g.getClaimsList()), g.getDepth(),
-        toDuration(g.getExpiresIn()));
+        toDuration(g.getExpiresIn()), g.getCached());
   }
 
   public static LockInfo toLockInfo(LockProto.Lock l) {
@@ -202,7 +202,7 @@ public final class ProtoConv {
         e.getGrantId(), e.getToken(),
         ended ? Optional.of(toReason(e.getOutcome())) : Optional.empty(),
         Optional.ofNullable(toEndReason(e.getEnded())), toCycle(e.getCycle()), e.getDetail(),
-        toStamp(e.getStamp()), e.getCursor(), List.copyOf(e.getParentGrantIdsList()));
+        toStamp(e.getStamp()), e.getCursor(), List.copyOf(e.getParentGrantIdsList()), e.getCached());
   }
 
   public static Explanation toExplanation(LockProto.ExplainWaitResponse r) {

@@ -69,7 +69,7 @@ public final class Batcher {
       if (session.ended != null) {
         throw session.ended;
       }
-      if (op.hasWaitLimit()) {
+      if (op.hasWaitLimit() || op.options.cached()) {
         op.submittedAt = session.clock.now();
       }
       enqueue(op);

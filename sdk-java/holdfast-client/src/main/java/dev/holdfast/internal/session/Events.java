@@ -270,6 +270,9 @@ final class Events {
     if (!started || hold.grantedAt >= startIndex) {
       return;
     }
+    if (hold.cached && !hold.confirmed) {
+      return; // a renewal would clear its mark, and it is released or confirmed within about 1 s (HF-32.10)
+    }
     if (hold.leaseMs == 0) {
       verifyByRenewal(hold);
       return;
@@ -283,7 +286,7 @@ final class Events {
     hold.unverifiedThrough = startIndex;
   }
 
-  private void verifyByRenewal(Hold hold) {
+  void verifyByRenewal(Hold hold) {
     Op op = Op.renew(hold);
     op.internal = true;
     session.batcher.enqueue(op);

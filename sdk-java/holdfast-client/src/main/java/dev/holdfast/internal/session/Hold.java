@@ -31,17 +31,20 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class Hold {
   public final Session session;
-  final OwnerState ownerState;
+  public final OwnerState ownerState;
   public final long id;
   public final String name; // label for messages, from the original claims
   final long grantedAt; // log index
-  final Thread acquiredBy; // null after an asynchronous acquire
+  public final boolean cached; // the grant was marked when it arrived (HF-32.1)
+  public final boolean queued; // its acquire had to wait
+  public final long requestedAt; // local time; set only if its acquire had the cached option
+  public Thread acquiredBy; // null after an asynchronous acquire
   public final Declaration declaration; // null if the acquire had none
 
   public volatile long token;
   public volatile List<Claim> claims;
-  public int handleCount = 1; // number of unreleased handles
-  int depth = 1; // number of releases that the server expects; at most handleCount
+  public int handleCount = 1; // number of unreleased handles; 0 while a cached grant is idle
+  int depth = 1; // number of releases that the server expects; at most handleCount, unless it is idle
   public boolean converting; // the conversion slot is taken
   public long leaseMs; // deadlines in cluster time; 0 means none
   long maxHoldMs;
@@ -59,6 +62,18 @@ public final class Hold {
   public final List<Hold> tokenSources = new ArrayList<>(0);
   private final List<Hold> heirs = new ArrayList<>(0);
   boolean reportedAsBlocker; // a warning has named it (HF-11.5)
+  public boolean recalled; // a cached grant has had a release request
+  public boolean confirmed; // the client has renewed a cached grant to clear its mark
+  public Observer observer; // null unless the cache manages the grant
+
+  /** Follows a hold on behalf of the cache. Its methods are called under the session lock. */
+  public interface Observer {
+    /** Handles the first release request for a cached grant. */
+    default void onRecall() {}
+
+    /** Handles the loss of the hold, and reports whether it counts as the loss of a held lock. */
+    boolean onLost();
+  }
 
   /** One handle's listeners. */
   public static final class Listeners {
@@ -73,6 +88,9 @@ public final class Hold {
     id = grant.getId();
     name = op.label;
     grantedAt = at;
+    cached = op.options.cached() && grant.getCached();
+    queued = op.waited;
+    requestedAt = op.submittedAt;
     acquiredBy = op.blocked;
     declaration = op.options.declaration().orElse(null);
     used = grant.getDepth() > 1;
@@ -106,6 +124,12 @@ public final class Hold {
 
   /** Records a release request, unless it is empty or a more urgent one has overtaken it (HF-11.27). */
   void requestRelease(ReleaseNotice next) {
+    if (cached && next.getCauseValue() != 0 && isOpen()) {
+      recall();
+      if (next.getCause() == ReleaseCause.RELEASE_CAUSE_CONTENTION) {
+        return; // a use never signals contention (HF-32.9)
+      }
+    }
     if (next.getCauseValue() == 0 || released || lost != null || next.getCauseValue() < notice.getCauseValue()
         || earlier(next.getDeadlineMs(), notice.getDeadlineMs()) != next.getDeadlineMs()) {
       return;
@@ -118,6 +142,37 @@ public final class Hold {
     }
     ReleaseRequest request = releaseRequest().orElseThrow();
     listeners.forEach(added -> session.dispatch(() -> added.releaseRequested.complete(request)));
+  }
+
+  private void recall() {
+    boolean first = !recalled;
+    recalled = true;
+    if (first && observer != null) {
+      observer.onRecall();
+    }
+  }
+
+  /** Tells the server that a cached grant is in use, unless it has ended (HF-32.3). */
+  public void confirm() {
+    if (isOpen()) {
+      confirmed = true;
+      session.events.verifyByRenewal(this);
+    }
+  }
+
+  /** Reports whether the hold is neither released nor known to be lost. */
+  public boolean isOpen() {
+    return !released && lost == null;
+  }
+
+  /** Reports whether this is a cached grant between two uses. */
+  public boolean isIdle() {
+    return handleCount == 0 && isOpen();
+  }
+
+  /** Reports whether the hold is valid and its session is not at risk, even if no timer has fired. */
+  public boolean isSafe(long now) {
+    return isOpen() && !session.atRisk && now < session.riskTime() && now < validUntil();
   }
 
   public Optional<ReleaseRequest> releaseRequest() {
@@ -167,10 +222,15 @@ public final class Hold {
 
   /** Marks it lost with its parent. The server keeps a nested grant (HF-5.4), so it must be released. */
   private void loseWith(Hold source) {
+    loseAndRelease(source.lost.lostReason(), "its parent " + source.name + " was lost");
+  }
+
+  /** Marks it lost, and releases the grant, which the server may still consider held. */
+  public void loseAndRelease(LostReason reason, String detail) {
     if (lost != null) {
       return;
     }
-    lose(source.lost.lostReason(), "its parent " + source.name + " was lost");
+    lose(reason, detail);
     for (; depth > 0 && session.ended == null; depth--) {
       session.outcomes.release(ownerState, id, name);
     }
@@ -209,7 +269,7 @@ public final class Hold {
         } else {
           lose(LostReason.EXPIRED, "the lease or maximum hold time expired");
         }
-      } else {
+      } else if (!tokenSources.isEmpty()) {
         tokenSources.stream().filter(source -> source.validUntil() <= now).findAny().ifPresent(Hold::check);
       }
     }
@@ -244,7 +304,9 @@ public final class Hold {
     ownerState.hadLoss = true;
     listeners.forEach(added -> session.dispatch(() -> added.loss.complete(reason)));
     listeners.clear();
-    session.recordLoss(reason);
+    if (observer == null || observer.onLost()) {
+      session.recordLoss(reason);
+    }
   }
 
   /**

@@ -56,7 +56,7 @@ public final class Op {
   Op target; // cancel only
   private AcquireRequest acquireRequest;
   Duration wait = Duration.ZERO; // acquire only: the wait limit at submission
-  long submittedAt; // set only if hasWaitLimit
+  long submittedAt; // set only if hasWaitLimit, or for an acquire with the cached option
   AcquireOptions options = AcquireOptions.defaults(); // acquire only
   RenewOptions renewal = RenewOptions.defaults(); // renewal only
   public boolean unused; // release only: the application never received the grant (HF-11.26)
@@ -72,6 +72,8 @@ public final class Op {
   boolean uncertain; // an attempt had an unknown outcome
   boolean enqueued; // in one of the batcher's send queues
   public boolean waiting; // the server responded with QUEUED
+  boolean waited; // the request was queued, even if its outcome has overtaken that response
+  public boolean recalling; // only cached grants were in the way, and the server is recalling them (HF-32.4)
   long queuedAt; // log index of the QUEUED response
   boolean abandoned; // the caller stopped waiting
   boolean internal; // issued by the session rather than by a caller
@@ -119,7 +121,7 @@ public final class Op {
     o.lease().ifPresent(d -> r.setLease(ProtoConv.toProto(d)));
     o.maxHold().ifPresent(d -> r.setMaxHold(ProtoConv.toProto(d)));
     o.minHold().ifPresent(d -> r.setMinHold(ProtoConv.toProto(d)));
-    r.setNotifyContention(o.notifyContention());
+    r.setNotifyContention(o.notifyContention()).setCached(o.cached());
     o.declaration().ifPresent(d ->
         r.getDeclarationBuilder().setId(d.id()).addAllClaims(ProtoConv.mapList(d.claims(), ProtoConv::toProto)));
     if (!o.lockDelay().isZero()) {

@@ -51,27 +51,27 @@ public final class Outcomes {
   /** The outcome of an acquire or conversion, from either a response or an event. */
   private record Outcome(TypesProto.Outcome kind, Grant grant, EndReason ended, Cycle cycle,
       String detail, Stamp stamp, int position, List<TypesProto.Blocker> blockers, int blockersTotal,
-      Duration retryAfter) {
+      Duration retryAfter, boolean recalling) {
     static Outcome of(AcquireResponse a) {
       return new Outcome(a.getOutcome(), a.getGrant(), a.getEnded(), a.getCycle(), a.getDetail(),
           a.getStamp(), a.getPosition(), a.getBlockersList(), a.getBlockersTotal(),
-          ProtoConv.toDuration(a.getRetryAfter()));
+          ProtoConv.toDuration(a.getRetryAfter()), a.getRecalling());
     }
 
     static Outcome of(ConvertResponse c) {
       return new Outcome(c.getOutcome(), c.getGrant(), c.getEnded(), c.getCycle(), c.getDetail(),
           c.getStamp(), c.getPosition(), c.getBlockersList(), c.getBlockersTotal(),
-          ProtoConv.toDuration(c.getRetryAfter()));
+          ProtoConv.toDuration(c.getRetryAfter()), c.getRecalling());
     }
 
     static Outcome of(CancelResponse c) {
       return new Outcome(c.getOutcome(), c.getGrant(), c.getEnded(), c.getCycle(), "",
-          c.getStamp(), 0, List.of(), 0, Duration.ZERO);
+          c.getStamp(), 0, List.of(), 0, Duration.ZERO, false);
     }
 
     static Outcome of(EventsResponse e) {
       return new Outcome(e.getOutcome(), e.getGrant(), e.getEnded(), e.getCycle(), e.getDetail(),
-          e.getStamp(), 0, List.of(), 0, ProtoConv.toDuration(e.getRetryAfter()));
+          e.getStamp(), 0, List.of(), 0, ProtoConv.toDuration(e.getRetryAfter()), e.getRecalling());
     }
   }
 
@@ -116,6 +116,7 @@ public final class Outcomes {
       return;
     }
     session.batcher.markResponded(op);
+    op.waited = true;
     if (e.hasError()) {
       session.batcher.finish(op, CallErrors.fromProto(e.getError()).error());
     } else {
@@ -191,6 +192,7 @@ public final class Outcomes {
           op.done.thenRun(warning::cancel);
         }
         op.waiting = true;
+        op.waited = true;
         op.queuedAt = outcome.stamp.getIndex();
         recordBlockers(op, outcome);
         if (session.events.mayHaveMissed(op.queuedAt)) {
@@ -204,6 +206,7 @@ public final class Outcomes {
         if (op.kind == Op.Kind.CONVERT && outcome.ended != NOT_ENDED) {
           op.hold.lose(ProtoConv.toLostReason(outcome.ended), outcome.detail); // the loss event arrives later
         }
+        op.recalling = outcome.recalling;
         session.batcher.finish(op, toError(op, outcome));
       }
     }

@@ -177,6 +177,16 @@ public sealed class Session permits BorrowedSession {
     }
   }
 
+  /** Reports whether the session holds a cached grant with this ID. */
+  public boolean isCached(long grantId) {
+    lock();
+    try {
+      return holds.containsKey(grantId) && holds.get(grantId).cached;
+    } finally {
+      unlock();
+    }
+  }
+
   // Deadlines.
 
   /**
@@ -213,7 +223,7 @@ public sealed class Session permits BorrowedSession {
   }
 
   /** Returns the time at which the session becomes at risk (HF-11.3). */
-  private long riskTime() {
+  long riskTime() {
     return renewedAt + ttl / 2;
   }
 
@@ -420,7 +430,7 @@ public sealed class Session permits BorrowedSession {
 
   /** Ends the session locally. The caller must hold the lock. */
   private void end(HoldfastException error, LostReason reason, String detail) {
-    expiredIdle = reason == LostReason.EXPIRED && holds.isEmpty();
+    expiredIdle = reason == LostReason.EXPIRED && holds.values().stream().allMatch(Hold::isIdle);
     ended = error;
     List.copyOf(holds.values()).forEach(h -> h.lose(reason, detail));
     batcher.failAll(error);

@@ -6,27 +6,28 @@ import java.util.concurrent.locks.ReentrantLock;
 
 /**
  * A reentrant lock that can defer tasks until it is released. The sessions of a client share one, because a hold can
- * inherit its token from the hold of a {@link BorrowedSession}.
+ * inherit its token from the hold of a {@link BorrowedSession}. It also guards the client's cache.
  */
 public final class SessionLock {
   private final ReentrantLock lock = new ReentrantLock();
   private List<Runnable> deferred = new ArrayList<>();
 
-  void lock() {
+  public void lock() {
     lock.lock();
   }
 
-  void unlock() {
-    List<Runnable> work = List.of();
-    if (lock.getHoldCount() == 1 && !deferred.isEmpty()) {
-      work = deferred;
-      deferred = new ArrayList<>();
+  public void unlock() {
+    if (deferred.isEmpty() || lock.getHoldCount() > 1) {
+      lock.unlock();
+      return;
     }
+    List<Runnable> work = deferred;
+    deferred = new ArrayList<>();
     lock.unlock();
     work.forEach(Runnable::run);
   }
 
-  void afterUnlock(Runnable work) {
+  public void afterUnlock(Runnable work) {
     deferred.add(work);
   }
 }
