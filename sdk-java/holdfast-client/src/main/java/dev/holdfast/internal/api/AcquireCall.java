@@ -70,8 +70,7 @@ public final class AcquireCall implements PendingCall<Hold> {
     this.options = options;
     this.trace = trace;
     this.nesting = nesting;
-    var oldest = owner.handles.firstEntry();
-    ownersOldest = oldest == null ? null : oldest.getValue();
+    ownersOldest = owner.handles.oldest();
     startedAt = options.waitLimit().isPresent() ? core.config.clock.now() : 0;
   }
 
@@ -304,7 +303,7 @@ public final class AcquireCall implements PendingCall<Hold> {
 
   @Override
   public boolean continuesWhileClosing() {
-    return Stream.concat(outerHandles(), owner.handles.values().stream()).anyMatch(HandleImpl::isHeld);
+    return Stream.concat(outerHandles(), owner.handles.list().stream()).anyMatch(HandleImpl::isHeld);
   }
 
   /** Reports whether a request gets this outcome when its wait limit passes. */

@@ -22,8 +22,8 @@ import java.util.function.Function;
  * handle. Whatever fails on the way, the request is cancelled or the grant is released (HF-11.9).
  */
 final class Acquisition {
-  /** A loop of futures that are already complete would overflow the stack, so one hit in 32 goes to the executor. */
-  private static final int MAX_INLINE_HITS = 32;
+  /** A loop of futures that are already complete would overflow the stack, so one hit in 64 goes to the executor. */
+  private static final int MAX_INLINE_HITS = 64;
 
   private final ClientCore core;
   private final List<Claim> claims;
@@ -77,7 +77,7 @@ final class Acquisition {
     HandleImpl parent = o.parent().map(core::parent).orElse(null);
     options = declared(o, parent != null || named == null ? parent : named.parent);
     CacheKey cacheKey = CacheKey.of(claims, options);
-    if (cacheKey != null && named != null && parent == null && named.handles.isEmpty()) {
+    if (cacheKey != null && named != null && parent == null && named.handles.oldest() == null) {
       named = new OwnerImpl(core, null, List.of(), calling.owner); // a view's thread starts afresh (HF-32.8)
       calling.viewOwner = named;
     } else if (named != null) {
@@ -96,7 +96,7 @@ final class Acquisition {
     thread = byThread && parent == null ? Thread.currentThread() : null;
     OwnerImpl root = parent != null ? parent.owner().root : byThread ? calling.owner : null;
     owner = existing != null ? existing : new OwnerImpl(core, parent, nesting.parents(), root);
-    if (existing == null) {
+    if (existing == null && !nesting.enclosing().isEmpty()) {
       owner.enclosing = nesting.enclosing();
     }
     OwnerImpl runner = byThread ? calling.owner : named;

@@ -25,6 +25,7 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -61,7 +62,7 @@ public final class ClientCore {
   final HandleWatcher handleWatcher = new HandleWatcher(this);
   private final PerThread<ThreadState> threads = new PerThread<>();
   /** Unlike {@link #threads}, it ends with its thread, so that the locks of a thread that has died are collected. */
-  final ThreadLocal<Map<List<Claim>, Deque<LockViewImpl.Locked>>> viewLocks = new ThreadLocal<>();
+  final ThreadLocal<Map<List<Claim>, Deque<LockViewImpl.Locked>>> viewLocks = ThreadLocal.withInitial(HashMap::new);
   final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet(); // aborted when the client closes
   private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
   public volatile SessionFuture current;

@@ -67,7 +67,7 @@ final class HandleImpl implements Handle {
     CachedUse ownersUse = owner.use;
     use = ownersUse != null && ownersUse.hold == hold ? ownersUse : null;
     listeners = hold.addListeners();
-    owner.handles.put(sequence, this);
+    owner.handles.add(this);
     listeners.loss.thenRun(this::onLost);
   }
 
@@ -111,14 +111,14 @@ final class HandleImpl implements Handle {
 
   /** Also forgets what enclosed the handle. Otherwise hand-over-hand locking would build an endless chain. */
   private void unlink() {
-    owner.handles.remove(sequence);
+    boolean wasLast = owner.handles.remove(this);
     if (enclosed != null) {
       enclosed.remove(this, !unreachable);
     }
     if (!nesting.enclosing().isEmpty()) {
       nesting = new Nesting(nesting.parents(), List.of());
     }
-    if (owner.handles.isEmpty()) {
+    if (wasLast && !owner.enclosing.isEmpty()) {
       owner.enclosing = List.of();
     }
   }

@@ -17,10 +17,8 @@ import dev.holdfast.internal.session.Hold;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
@@ -48,13 +46,21 @@ final class LockViewImpl implements LockView {
 
   /** Returns the thread's open view handles for each lock, most recent first. */
   private Map<List<Claim>, Deque<Locked>> locked() {
-    return Objects.requireNonNullElseGet(core.viewLocks.get(), HashMap::new);
+    return core.viewLocks.get(); // while it is empty, a pool thread does not retain a closed client
   }
 
   /** Returns the thread's latest entry from this view or, failing that, from another view of the same lock. */
   private Optional<Locked> last() {
-    return Optional.ofNullable(locked().get(lock.claims()))
-        .map(stack -> stack.stream().filter(locked -> locked.view == this).findFirst().orElse(stack.peek()));
+    Deque<Locked> stack = locked().get(lock.claims());
+    if (stack == null) {
+      return Optional.empty();
+    }
+    for (Locked locked : stack) {
+      if (locked.view == this) {
+        return Optional.of(locked);
+      }
+    }
+    return Optional.of(stack.peek());
   }
 
   /** Returns the thread's owner, or the child that its views have already opened under the same parent. */
@@ -71,9 +77,7 @@ final class LockViewImpl implements LockView {
       throw Await.withCallerStack(lost); // the caller expects re-entry, and a new grant would hide the loss (HF-11.3)
     }
     Locked locked = new Locked(this, Acquisition.ofView(lock, options, owner()).await(interruptible));
-    Map<List<Claim>, Deque<Locked>> all = locked();
-    all.computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
-    core.viewLocks.set(all);
+    locked().computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
   }
 
   @Override
@@ -136,16 +140,13 @@ final class LockViewImpl implements LockView {
       stack.remove(last);
       return stack.isEmpty() ? null : stack;
     });
-    if (locked().isEmpty()) {
-      core.viewLocks.remove(); // a pool thread must not retain a closed client
-    }
     last.handle.close();
     downgrade(last.handle.handle.hold);
   }
 
   /** Admits other readers if the thread has only shared views left of a grant that it took exclusively. */
   private void downgrade(Hold hold) {
-    if (lock.claims().stream().noneMatch(claim -> claim.mode() == Mode.EXCLUSIVE)) {
+    if (locked().isEmpty() || lock.claims().stream().noneMatch(claim -> claim.mode() == Mode.EXCLUSIVE)) {
       return;
     }
     List<HandleImpl> readers = locked().entrySet().stream()

@@ -27,7 +27,7 @@ record Nesting(List<HandleImpl> parents, List<HandleImpl> enclosing) {
   /** Returns the nesting of a child. It enters the parent, and what the parent's owner had acquired before it. */
   static Nesting under(HandleImpl parent) {
     List<HandleImpl> entered = new ArrayList<>(List.of(parent));
-    entered.addAll(parent.owner().handles.headMap(parent.sequence, false).descendingMap().values());
+    entered.addAll(parent.owner().handles.before(parent));
     entered.addAll(parent.nesting.parents);
     return new Nesting(unreleased(entered.stream()), unreleased(parent.nesting.enclosing.stream()));
   }

@@ -1,8 +1,8 @@
 package dev.holdfast.internal.api;
 
-import java.util.LinkedHashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Set;
+import java.util.Map;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Predicate;
@@ -11,7 +11,7 @@ import java.util.function.Predicate;
 final class OpenHandles {
   private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
   private final Condition removed = lock.newCondition();
-  private final Set<HandleImpl> handles = new LinkedHashSet<>();
+  private final Map<Long, HandleImpl> handles = new LinkedHashMap<>(); // by sequence, which hashes faster
   private boolean sealed;
 
   /** Adds a new handle. Returns false if it is too late, in which case the application must not receive it. */
@@ -21,7 +21,7 @@ final class OpenHandles {
       if (sealed) {
         return false;
       }
-      handles.add(handle);
+      handles.put(handle.sequence, handle);
     } finally {
       lock.unlock();
     }
@@ -34,7 +34,7 @@ final class OpenHandles {
   void remove(HandleImpl handle) {
     lock.lock();
     try {
-      handles.remove(handle);
+      handles.remove(handle.sequence);
       removed.signalAll();
     } finally {
       lock.unlock();
@@ -63,7 +63,7 @@ final class OpenHandles {
   List<HandleImpl> list() {
     lock.lock();
     try {
-      return List.copyOf(handles);
+      return List.copyOf(handles.values());
     } finally {
       lock.unlock();
     }
@@ -74,7 +74,7 @@ final class OpenHandles {
     lock.lock();
     try {
       long remaining = nanos;
-      while (remaining > 0 && handles.stream().anyMatch(inUse)) {
+      while (remaining > 0 && handles.values().stream().anyMatch(inUse)) {
         remaining = removed.awaitNanos(remaining);
       }
     } catch (InterruptedException e) {

@@ -8,8 +8,6 @@ import dev.holdfast.internal.session.Session;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
-import java.util.NavigableMap;
-import java.util.concurrent.ConcurrentSkipListMap;
 
 /**
  * An owner that persists across sessions; {@link OwnerState} holds its state in the current one. Thread-safe.
@@ -22,8 +20,7 @@ final class OwnerImpl implements Owner {
   private final List<HandleImpl> entered;
   /** The owner whose run is retried if this one is a deadlock victim. May be this owner. */
   final OwnerImpl root;
-  /** Handles that are neither released nor known to be lost, by {@link HandleImpl#sequence}. Thread-safe. */
-  final NavigableMap<Long, HandleImpl> handles = new ConcurrentSkipListMap<>();
+  final OwnerHandles handles = new OwnerHandles();
   /** Active runs, outermost first. Guarded by the core's lock. */
   final Deque<RunScope> runs = new ArrayDeque<>(0);
   /** A lock acquired in the outermost run was lost to deadlock resolution. */
