@@ -28,7 +28,7 @@ final class Acquisition {
   private final ClientCore core;
   private final List<Claim> claims;
   private final AcquireOptions options;
-  private final CacheKey key; // null unless the options allow caching
+  private final CacheKey key; // null unless the owner and the options allow caching
   private final String label;
   private final OwnerImpl owner;
   private final Nesting nesting;
@@ -77,15 +77,14 @@ final class Acquisition {
     HandleImpl parent = o.parent().map(core::parent).orElse(null);
     options = declared(o, parent != null || named == null ? parent : named.parent);
     CacheKey cacheKey = CacheKey.of(claims, options);
-    if (cacheKey != null && named != null && parent == null && named.handles.oldest() == null) {
-      named = new OwnerImpl(core, null, List.of(), calling.owner); // a view's thread starts afresh (HF-32.8)
+    boolean afresh = cacheKey != null && named != null && parent == null && named.handles.oldest() == null;
+    if (afresh) { // a view counts as a new owner while its thread holds nothing (HF-32.8)
+      named = new OwnerImpl(core, null, List.of(), calling.owner);
       calling.viewOwner = named;
-    } else if (named != null) {
-      cacheKey = null;
     }
-    key = cacheKey;
     // A view passes the owner of the child that it has already opened on this thread.
     OwnerImpl existing = named != null && (parent == null || named.parent == parent) ? named : null;
+    key = existing == null || afresh ? cacheKey : null;
     Nesting outer = existing != null ? existing.nesting() : parent == null ? Nesting.NONE : Nesting.under(parent);
     if (!o.isTransferable()) {
       outer = outer.inside(calling.handles.around(claims), existing);
