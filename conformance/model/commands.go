@@ -128,7 +128,7 @@ func (t *Table) dispatch(c Command) (*Session, Result, *Request) {
 		t.MemoryFull = c.Full
 		return nil, done, nil
 	case "SetSemantics":
-		if c.Number < t.Version || c.Number > 4 {
+		if c.Number < t.Version || c.Number > 5 {
 			return nil, rejected("INVALID_VERSION"), nil
 		}
 		t.Version = c.Number
@@ -287,7 +287,7 @@ func (t *Table) executeOnce(s *Session, c Command) (*Session, Result, *Request) 
 		return s, Result{Outcome: "REJECTED", Rejection: "STALE_REQUEST", Floor: s.Floor}, nil
 	}
 	result, r := t.execute(s, c)
-	if r == nil {
+	if r == nil && !isProvisional(c, result) {
 		t.storeResult(s, c.Request, c, result)
 	}
 	if g := t.heldGrant(s, c.Grant); g != nil && g.Depth == 0 {
@@ -325,8 +325,10 @@ func (t *Table) execute(s *Session, c Command) (Result, *Request) {
 	case g.Ending != "":
 		return Result{Outcome: "REJECTED", Rejection: "NOT_HOLDER", Ended: g.Ending, Detail: g.Detail}, nil
 	case c.Kind == "Convert":
+		g.Marked = false
 		return t.convert(g, c)
 	case c.Kind == "Renew":
+		g.Marked = false
 		if name := t.deniedRenewal(g, c); name != "" {
 			return denied(name), nil
 		}
@@ -356,6 +358,7 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	if rejection, ok := t.sizeClaims(r); !ok {
 		return rejection, nil
 	}
+	t.unmark(r.Owner)
 	if g := t.coveringGrant(r.Owner, c.Claims); g != nil {
 		if field := t.renewalViolation(g, Command{Lease: c.Lease}); field != "" && c.Lease > g.Lease && !c.NoReentry {
 			return violates(field), nil
@@ -369,6 +372,9 @@ func (t *Table) acquire(s *Session, c Command) (Result, *Request) {
 	}
 	if rejection, over := t.overQuota(s, "grants"); over {
 		return rejection, nil
+	}
+	if t.listsForeignCached(r) {
+		return rejected("FOREIGN_CACHED_GRANT"), nil
 	}
 	if field := t.violation(s, c.Claims, c, true); field != "" {
 		return violates(field), nil
@@ -409,6 +415,8 @@ func (t *Table) convert(g *Grant, c Command) (Result, *Request) {
 		return denied(g.convertedName(c)), nil
 	case t.claimSettings(g.Session, r.named()[0]) != t.claimSettings(g.Session, claimOn(g.Explicit, g.convertedName(c))):
 		return violates("mode"), nil
+	case t.listsForeignCached(r):
+		return rejected("FOREIGN_CACHED_GRANT"), nil
 	}
 	r.Claims = without(claims, func(n Claim) bool { return modeOf(g.Claims, n.Name) == n.Mode })
 	for i, n := range r.Claims { // the grant already has its permits
@@ -452,7 +460,11 @@ func (t *Table) admit(r *Request) (Result, *Request) {
 		if _, taken := t.obstacles(r); taken && !r.deferred() {
 			r.Suspended = ""
 		}
-		return t.failure(r, "HELD").withBlockers(t.blockers(r, t.insertionIndex(t.Queue, r))), nil
+		result := t.failure(r, "HELD")
+		if result.Cause == "recall" {
+			t.recall(r)
+		}
+		return result.withBlockers(t.blockers(r, t.insertionIndex(t.Queue, r))), nil
 	}
 	for _, c := range r.Claims {
 		waiters := without(t.Queue, func(w *Request) bool {

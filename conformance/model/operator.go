@@ -131,7 +131,7 @@ func (t *Table) notifyContention() {
 				return c.Take > 0 && held.Take > 0 || !compatible(c.Mode, held.Mode) && r.Owner != g.Owner && !r.enters(g)
 			})
 		}
-		if g.NotifyContention && g.Ending == "" && g.Notice.Cause == "" && slices.ContainsFunc(t.Queue, wants) {
+		if (g.NotifyContention || g.Marked) && g.Ending == "" && g.Notice.Cause == "" && slices.ContainsFunc(t.Queue, wants) {
 			t.notify(g, Notice{Cause: "contention"})
 		}
 	}

@@ -129,6 +129,7 @@ func (t *Table) forget(namespace string, exported bool) (revision uint64) {
 	p := Policy{
 		Quotas: without(t.Policy.Quotas, func(q Quota) bool { return q.Scope == "namespace" && q.Name == namespace }),
 		Locks:  without(t.Policy.Locks, func(l LockPolicy) bool { return l.Namespace == namespace }),
+		Audit:  without(t.Policy.Audit, func(a AuditRule) bool { return a.Namespace == namespace }),
 	}
 	for _, role := range t.Policy.Roles {
 		if rules := without(role.Rules, func(r Rule) bool { return r.Namespace == namespace }); len(rules) > 0 || len(role.Rules) == 0 {

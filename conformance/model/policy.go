@@ -14,8 +14,10 @@ type (
 		Roles  []Role
 		Quotas []Quota
 		Locks  []LockPolicy
+		Audit  []AuditRule
 	}
-	Role struct {
+	AuditRule struct{ Namespace, Prefix string } // HF-17.1
+	Role      struct {
 		Name     string
 		Subjects []string
 		Rules    []Rule

@@ -172,6 +172,8 @@ func (t *Table) grant(r *Request) Result {
 		g = &Grant{ID: id, Token: cmp.Or(t.inheritedToken(r), id), Parents: r.Parents, Enclosing: r.Enclosing, Declaration: r.Declaration,
 			Session: s, Owner: r.Owner, Explicit: r.Explicit(), Since: t.T,
 			Claims: r.Claims, Lease: c.Lease, LockDelay: c.LockDelay, Metadata: c.Metadata, NotifyContention: c.NotifyContention}
+		g.Marked = t.marks(r)
+		g.WasMarked = g.Marked
 		g.renew(t.T)
 		if g.Token == g.ID {
 			g.TakenUntil = t.T + c.MinHold
@@ -235,9 +237,10 @@ func (t *Table) nextToken() int64 {
 }
 
 func (g *Grant) endedInfo() GrantInfo {
-	return GrantInfo{ID: g.ID, Token: g.Token, Claims: g.Explicit, Depth: g.Depth, Parents: g.Parents, Notice: g.Notice}
+	return GrantInfo{ID: g.ID, Token: g.Token, Claims: g.Explicit, Depth: g.Depth, Parents: g.Parents, Notice: g.Notice,
+		Cached: g.Marked, WasCached: g.WasMarked}
 }
 
 func (g *Grant) info() GrantInfo {
-	return GrantInfo{g.ID, g.Token, g.Explicit, g.Depth, g.Session.Deadline, g.LeaseDeadline, g.MaxHoldDeadline, g.Parents, g.Notice}
+	return GrantInfo{g.ID, g.Token, g.Explicit, g.Depth, g.Session.Deadline, g.LeaseDeadline, g.MaxHoldDeadline, g.Parents, g.Notice, g.Marked, g.WasMarked}
 }

@@ -58,7 +58,7 @@ func (t *Table) suspensionBlockers(r *Request) []blockerInfo {
 func (s *Session) evicted() bool { return s.Ended == "RESTORED" || s.Ended == "MOVED" }
 
 // obstacles reports whether a grant or tombstone would block r if it were not suspended, and whether one of
-// r's names is taken (HF-4.14).
+// r's names is taken (HF-4.14). It disregards the grants that r would recall.
 func (t *Table) obstacles(r *Request) (blocked, taken bool) {
 	active := *r
 	active.Suspended = ""
@@ -68,6 +68,9 @@ func (t *Table) obstacles(r *Request) (blocked, taken bool) {
 			return g.Session.Namespace == r.Session.Namespace && modeOf(g.Claims, c.Name) != None
 		})
 		evicting := oldest != nil && oldest.Session.evicted()
+		if t.isRecallable(r, b) && !evicting {
+			continue
+		}
 		blocked = true
 		switch {
 		case b.permits:
@@ -101,6 +104,8 @@ func (t *Table) failure(r *Request, contention string) Result {
 	case r.Suspended != "" && !r.deferred():
 	case blocked:
 		result.Cause = "tombstone"
+	case len(t.recallable(r)) > 0:
+		result.Cause = "recall"
 	default:
 		return Result{Outcome: contention}
 	}

@@ -41,6 +41,7 @@ type (
 		Parents                                      []int64 // HF-5.4
 		Enclosing                                    []int64 // HF-5.5
 		NotifyContention                             bool
+		Marked, WasMarked                            bool // HF-32.1
 		Notice                                       Notice
 		Declaration                                  Declaration
 		limit                                        Millis // from a max_hold policy (HF-28.12)
@@ -465,6 +466,7 @@ func (t *Table) emit(e Event) {
 // digest returns a string that is equal for a command and its retries (HF-7.1).
 func digest(c Command) string {
 	c.Groups = nil
+	c.Cached, c.Provisional = false, false
 	c.Declaration.Claims = sorted(c.Declaration.Claims, byName)
 	c.Namespace = "" // only used to select the session
 	c.Principal, c.Session, c.Request, c.Acked, c.Claims = "", 0, 0, 0, sorted(c.Claims, byName)

@@ -122,5 +122,5 @@ func sessionNumber(key, id uint64) uint64 {
 func (t *Table) isTooEarly(c Command) bool {
 	needs4 := c.SetMetadata || slices.ContainsFunc(c.Claims, func(c Claim) bool { return c.Numbered }) ||
 		slices.ContainsFunc(c.Policy.Locks, func(p LockPolicy) bool { return p.Resize != 0 })
-	return c.ShortenAfter != 0 && t.version < 3 || needs4 && t.version < 4
+	return c.ShortenAfter != 0 && t.version < 3 || needs4 && t.version < 4 || (c.Cached || c.Provisional) && t.version < 5
 }

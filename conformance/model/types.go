@@ -1,6 +1,6 @@
-// Package model is an executable reference implementation of sections 1 to 8, 12, 15.1 to 15.4 and
-// 16.1 of docs/reference/semantics.md. Tests apply the same batches to the model and to the server's
-// lock table and compare the results.
+// Package model is an executable reference implementation of sections 1 to 8, 12, 15.1 to 15.4,
+// 16.1 and 32.1 to 32.7 of docs/reference/semantics.md. Tests apply the same batches to the model
+// and to the server's lock table and compare the results.
 //
 // The model must not share code with the lock table, or a bug could affect both and go unnoticed.
 // It favors simplicity over speed: state is kept in plain slices, and derived values are recomputed
@@ -78,6 +78,7 @@ type (
 		ShortenAfter                   uint64
 		WaiveMinHold, NotifyContention bool
 		SetMetadata                    bool // HF-5.7
+		Cached, Provisional            bool // HF-32.1, HF-32.5
 
 		Sharding *ShardingArguments // set only for the commands of HF-30
 	}
@@ -88,6 +89,7 @@ type (
 		SessionDeadline, LeaseDeadline, MaxHoldDeadline Millis
 		Parents                                         []int64
 		Notice                                          Notice
+		Cached, WasCached                               bool // HF-32.7
 	}
 	Blocker struct {
 		Kind, Name string // Kind is "holder", "tombstone" or "waiter"

@@ -54,6 +54,7 @@ func (t *Table) acquireSessionless(c *lockcmd.Acquire) {
 	}
 	bound := *c
 	bound.Session, bound.Request, bound.Acked = s.ID, implicitRequest, 0
+	bound.Provisional = false // the nonce is already recorded
 	if !t.require(t.processAcquire(s, &bound, digest)) {
 		t.recordResult(s, &bound.Caller, digest, state.DedupWaitable)
 	}
@@ -116,6 +117,7 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 	locks := ns.FindAll(claims)
 	o := s.EnsureOwner(c.Owner)
 	defer o.RemoveIfIdle()
+	t.confirmOwner(o)
 
 	if g := conflict.CoveringGrant(o, claims, locks); g != nil {
 		t.acquireCovered(s, c, g, digest)
@@ -142,7 +144,7 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 	r.PureConversion = conflict.IsPureConversion(ns, o, named)
 	r.InitEntries(claims, locks)
 	r.InitNamedClaims(named)
-	t.grantOrQueue(r, c.WaitLimit, func() {
+	t.grantOrQueue(r, c.WaitLimit, c.Provisional, func() {
 		spec.Locks = ns.FindAll(claims)
 		t.grantImmediately(s, c, &spec, slotLimits, digest)
 	})
@@ -180,8 +182,8 @@ func (t *Table) setGranted(g *state.Grant) {
 
 // grantOrQueue inserts a new acquire or upgrade into the wait order and applies the grant rule at
 // that position (HF-4.3). If the request is grantable, it calls grant. Otherwise the request waits,
-// unless its wait limit is 0, a queue is full or a quota is reached.
-func (t *Table) grantOrQueue(r *state.Request, wait lockcmd.Millis, grant func()) {
+// unless its wait limit is 0, a queue is full or a quota is reached. See lockcmd.Hints for provisional.
+func (t *Table) grantOrQueue(r *state.Request, wait lockcmd.Millis, provisional bool, grant func()) {
 	t.enqueue(r)
 	if conflict.Grantable(r) {
 		t.countOvertakes(r, nil)
@@ -202,6 +204,9 @@ func (t *Table) grantOrQueue(r *state.Request, wait lockcmd.Millis, grant func()
 	}
 	t.state.Dequeue(r)
 	t.state.CompactLocks(r)
+	if provisional && lockcmd.IsRecalling(t.result.Cause) {
+		return
+	}
 	t.recordResult(r.Session, &lockcmd.Caller{Request: r.ID}, r.Digest, state.DedupWaitable)
 }
 

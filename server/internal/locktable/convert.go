@@ -22,6 +22,7 @@ func (t *Table) convert(c *lockcmd.Convert) {
 		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
 		return
 	}
+	t.confirmUse(g)
 	if g.PendingConvert != nil && g.PendingConvert.IsQueued() {
 		t.reject(lockcmd.ConversionWaiting)
 		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)
@@ -89,7 +90,7 @@ func (t *Table) requestUpgrade(s *state.Session, c *lockcmd.Convert, g *state.Gr
 		r.Suspension = admit.SuspensionOf(t.state, &admit.RequestInfo{Owner: o, Named: r.Named, Parents: r.Parents, Declaration: r.Declaration, Arrival: t.state.At, Upgrade: true})
 	}
 	r.InitEntries(changed, s.NS.FindAll(changed))
-	t.grantOrQueue(r, c.WaitLimit, func() {
+	t.grantOrQueue(r, c.WaitLimit, c.Provisional, func() {
 		t.upgrade(g, to)
 		t.setGranted(g)
 		t.recordResult(s, &c.Caller, digest, state.DedupWaitable)

@@ -24,6 +24,9 @@ func (t *Table) newGrant(spec *admit.GrantSpec) *state.Grant {
 	if d := admit.DeadlineOf(t.state, spec); d.Due() != 0 {
 		g.MutableExtras().OperatorDeadline = d
 	}
+	if spec.Cached {
+		g.MutableExtras().Cache = state.Marked
+	}
 	if spec.Parents != nil {
 		t.nest(g, spec.Nesting, spec.Expanded)
 	}

@@ -82,7 +82,11 @@ func (t *Table) renew(c *lockcmd.Renew) {
 	if t.deduplicate(s, &c.Caller, digest, state.DedupImmediate) {
 		return
 	}
-	if g := t.heldGrant(s, c.Grant); g != nil && t.require(admit.Renewal(t.state, g, c)) {
+	g := t.heldGrant(s, c.Grant)
+	if g != nil {
+		t.confirmUse(g)
+	}
+	if g != nil && t.require(admit.Renewal(t.state, g, c)) {
 		if c.ShortenAfter != 0 {
 			t.shortenLease(g, c.ShortenAfter)
 		} else {

@@ -14,9 +14,9 @@ import (
 
 // Release requests (HF-28.9, HF-28.10).
 //
-// A grant that asked to hear of contention is a "listener" until it has a notice. Listeners are indexed by
-// lock and mode, so a new waiter does not scan the other holders. Changes only mark the index keys that they
-// affect, and notifyListeners examines those keys once, at the end of the batch.
+// A grant that asked to hear of contention, or is marked as cached, is a "listener" until it has a notice. Listeners
+// are indexed by lock and mode, so a new waiter does not scan the other holders. Changes only mark the index keys that
+// they affect, and notifyListeners examines those keys once, at the end of the batch.
 
 var contentionNotice = &lockcmd.ReleaseNotice{}
 

@@ -21,6 +21,7 @@ var goldenLogs = []struct {
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
 	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
 	{"terms", replayGoldenTermsLog}, {"renewal", replayGoldenRenewalLog}, {"slots", replayGoldenSlotsLog},
+	{"cached", replayGoldenCachedLog},
 }
 
 // goldenTuning is small enough that a short log leaves a backlog and a starved waiter.
@@ -323,5 +324,25 @@ func replayGoldenSlotsLog(t *testing.T) *locktable.Table {
 	nested.Parents = []lockcmd.GrantRef{{Grant: held.Grant.ID, Session: held.Session}}
 	apply(nested, tooLarge, tooLarge)
 	apply(resizePool(2))
+	return table
+}
+
+// replayGoldenCachedLog leaves a marked grant that has been recalled, the result of the recall, and a confirmed grant.
+func replayGoldenCachedLog(t *testing.T) *locktable.Table {
+	t.Helper()
+	table := locktable.NewWithTuning(goldenTuning)
+	apply := func(commands ...lockcmd.Command) lockcmd.Result {
+		return table.Apply(lockcmd.Batch{Index: table.Index() + 1, Stamp: table.Time() + 10, Version: lockcmd.Version5, Commands: commands}).Results[0]
+	}
+	apply(&lockcmd.Bootstrap{ClusterID: "golden", SessionKey: 42}, &lockcmd.BeginTerm{TokenFloor: 1000})
+	session := apply(&lockcmd.OpenSession{Namespace: lockcmd.DefaultNamespace, TTL: tabletest.Day}).Session
+	acquire := func(owner, name string) lockcmd.Result {
+		return apply(&lockcmd.Acquire{
+			Caller: lockcmd.Caller{Session: session, Request: table.Index()}, Owner: owner, Claims: []lockcmd.Claim{exclusive(name)}, Hints: lockcmd.Hints{Cached: true},
+		})
+	}
+	acquire("idle", "a")
+	acquire("refused", "a")
+	apply(&lockcmd.Renew{Caller: lockcmd.Caller{Session: session}, Grant: acquire("busy", "b").Grant.ID})
 	return table
 }

@@ -89,7 +89,7 @@ func compareGolden(t *testing.T, path, text string) {
 func goldenSnapshots(t *testing.T) (snapshots []string) {
 	t.Helper()
 	for _, section := range strings.Split(readGolden(t, snapshotsPath)+readGolden(t, snapshotsPathV2)+
-		readGolden(t, snapshotsPathV3)+readGolden(t, snapshotsPathV4), "# ")[1:] {
+		readGolden(t, snapshotsPathV3)+readGolden(t, snapshotsPathV4)+readGolden(t, snapshotsPathV5), "# ")[1:] {
 		_, text, _ := strings.Cut(section, "\n")
 		snapshots = append(snapshots, text)
 	}
@@ -114,6 +114,7 @@ const (
 	snapshotsPathV2 = "testdata/snapshots_v2.golden"
 	snapshotsPathV3 = "testdata/snapshots_v3.golden"
 	snapshotsPathV4 = "testdata/snapshots_v4.golden"
+	snapshotsPathV5 = "testdata/snapshots_v5.golden"
 )
 
 // HF-10.5, HF-10.7: every build must reproduce these snapshots from their logs, and restore them. A failure
@@ -128,6 +129,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	compareGolden(t, snapshotsPathV2, replayed[lockcmd.Version2])
 	compareGolden(t, snapshotsPathV3, replayed[lockcmd.Version3])
 	compareGolden(t, snapshotsPathV4, replayed[lockcmd.Version4])
+	compareGolden(t, snapshotsPathV5, replayed[lockcmd.Version5])
 	for _, want := range goldenSnapshots(t) {
 		restored, err := restoreRecords(parseGolden(t, want))
 		if err != nil {

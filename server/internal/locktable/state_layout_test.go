@@ -30,7 +30,9 @@ func layoutSubjects() []any {
 // test sets the fields of each record and digest one after another, in the order of the golden file, and
 // compares the encoding after each. A new extension only appends a line.
 func TestGoldenLayout(t *testing.T) {
-	paths := []string{"testdata/layout.golden", "testdata/layout_v2.golden", "testdata/layout_v3.golden", "testdata/layout_v4.golden"}
+	paths := []string{
+		"testdata/layout.golden", "testdata/layout_v2.golden", "testdata/layout_v3.golden", "testdata/layout_v4.golden", "testdata/layout_v5.golden",
+	}
 	var listed []string
 	fileOf, got := map[string]string{}, map[string]string{}
 	for _, path := range paths {

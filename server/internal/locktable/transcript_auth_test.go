@@ -78,6 +78,8 @@ func (s *script) authDirective(in *inputLine) (out []string) {
 			MaxSessions: uint32(in.number("sessions", 0)), MaxGrants: uint32(in.number("grants", 0)),
 			MaxWaiters: uint32(in.number("waiters", 0)), MaxBytes: uint64(in.number("bytes", 0)),
 		})
+	case "audit":
+		s.draft.Audit = append(s.draft.Audit, policy.AuditRule{Namespace: in.text("ns", "*"), Prefix: in.next()})
 	case "lock-policy":
 		s.draft.Locks = append(s.draft.Locks, policy.LockPolicy{Namespace: "*", Prefix: in.next(), LockSettings: policy.LockSettings{
 			MinTTL: in.millis("min-ttl"), MaxTTL: in.millis("max-ttl"), MinHold: in.millis("min-hold"), MaxHold: in.millis("max-hold"),

@@ -30,7 +30,7 @@ var rejections = map[lockcmd.Rejection]string{
 	lockcmd.TooManyTokens: "too many tokens",
 	lockcmd.Throttled:     "throttled", lockcmd.QueueTooLarge: "queue too large",
 	lockcmd.PolicyViolated: "policy violated", lockcmd.NotFrozen: "not frozen", lockcmd.NoSuchTombstone: "no such tombstone",
-	lockcmd.SelfDeadlock: "self-deadlock", lockcmd.ParentLost: "parent lost",
+	lockcmd.SelfDeadlock: "self-deadlock", lockcmd.ParentLost: "parent lost", lockcmd.ForeignCachedGrant: "cached by another session",
 	lockcmd.NotServed: "not served", lockcmd.WrongIncarnation: "wrong incarnation", lockcmd.PlacementRefused: "refused",
 }
 
@@ -116,6 +116,11 @@ func formatDeadlines(g lockcmd.GrantInfo) string {
 	if g.Deadlines.MaxHold != 0 {
 		s += " max hold until " + formatMillis(g.Deadlines.MaxHold)
 	}
+	if g.Cached {
+		s += " cached"
+	} else if g.WasCached {
+		s += " was cached"
+	}
 	return s
 }
 
@@ -150,11 +155,12 @@ var violatedFields = map[lockcmd.CauseCode]string{
 
 var suspensionCauses = map[lockcmd.CauseCode]string{
 	lockcmd.SuspendedByFreeze: "freeze", lockcmd.SuspendedByMove: "move",
-	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone",
+	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone", lockcmd.SuspendedByRecall: "recall",
 }
 
 var failures = map[lockcmd.CauseCode]string{
 	lockcmd.ParentEnded: " (#%d has ended)", lockcmd.TakeExceedsSize: " (takes more than %d)", lockcmd.SlotsOutOfRange: " (cannot use all %d slots)",
+	lockcmd.ListsCachedGrant: " (#%d)",
 }
 
 func formatCause(r lockcmd.Result) string {
@@ -198,6 +204,9 @@ func formatBlockers(before string, r lockcmd.Result) string {
 		switch b.Kind {
 		case lockcmd.Holder:
 			s = fmt.Sprintf("%s (%s %s #%s)", owner(b.Session, b.Owner), b.Name, b.Mode, formatToken(int64(b.Grant)))
+			if b.Cached {
+				s += " cached"
+			}
 		case lockcmd.Tombstone:
 			s = fmt.Sprintf("tombstone (%s %s #%s)", b.Name, b.Mode, formatToken(int64(b.Grant)))
 		case lockcmd.GracePeriod:

@@ -31,7 +31,7 @@ func parse(line string) (*inputLine, error) {
 	for _, field := range fields[1:] {
 		name, value, isOption := strings.Cut(field, "=")
 		switch _, duplicate := in.options[name]; {
-		case !isOption && strings.HasPrefix(field, "no-"), !isOption && field == "abandon":
+		case !isOption && strings.HasPrefix(field, "no-"), !isOption && slices.Contains([]string{"abandon", "cached", "provisional"}, field):
 			in.options[field] = ""
 		case !isOption:
 			in.args = append(in.args, field)
@@ -191,6 +191,7 @@ func (s *script) acquire(in *inputLine) lockcmd.Command {
 			Metadata: in.text("meta", ""), MinHold: in.millis("min-hold"), NotifyContention: in.text("notify", "") == "contention",
 		},
 		OnDeadlock: onDeadlock(in), NoReentry: in.flag("no-reentry"),
+		Hints: lockcmd.Hints{Cached: in.flag("cached"), Provisional: in.flag("provisional")},
 	}
 	c.Parents, c.Enclosing = s.grantRefs(in, "in"), s.grantRefs(in, "under")
 	if caller.Session == 0 {
@@ -206,7 +207,7 @@ func (s *script) convert(in *inputLine) lockcmd.Command {
 	caller, _ := s.caller(in)
 	c := &lockcmd.Convert{
 		Caller: caller, Grant: grant(in), Parents: s.grantRefs(in, "in"), Namespace: in.text("ns", ""),
-		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)), OnDeadlock: onDeadlock(in),
+		WaitLimit: in.millis("wait"), Priority: int32(in.number("prio", 0)), OnDeadlock: onDeadlock(in), Provisional: in.flag("provisional"),
 	}
 	if len(in.args) == 2 {
 		c.Name = in.next()

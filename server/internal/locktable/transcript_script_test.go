@@ -173,7 +173,7 @@ func (s *script) runQuery(in *inputLine) (out []string, ok bool, err error) {
 		s.tuning.Tokens = int(in.number("tokens", int64(s.tuning.Tokens)))
 		s.tuning.ReservedResults = int(in.number("reserved-results", int64(s.tuning.ReservedResults)))
 		s.tuning.MaxResults = int(in.number("max-results", int64(s.tuning.MaxResults)))
-	case "allow", "quota", "lock-policy", "resize", "usage", "tokens":
+	case "allow", "quota", "audit", "lock-policy", "resize", "usage", "tokens":
 		out = s.authDirective(in)
 	case "show":
 		s.deadlines = in.next() == "deadlines"
@@ -230,8 +230,12 @@ func (s *script) open(number lockcmd.SessionID) error {
 		c := &lockcmd.OpenSession{
 			Principal: "alice", Groups: adminGroups, Namespace: lockcmd.DefaultNamespace, TTL: 30_000,
 		}
+		before := s.opened
 		if _, err := s.apply(s.clock, []lockcmd.Command{c}); err != nil {
 			return err
+		}
+		if s.opened == before {
+			return fmt.Errorf("cannot open session s%d", before+1)
 		}
 	}
 	return nil

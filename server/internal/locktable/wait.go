@@ -164,6 +164,9 @@ func (t *Table) refuseTry(r *state.Request) {
 	if cause != nil {
 		t.result.Outcome = lockcmd.Suspended
 	}
+	if lockcmd.IsRecalling(cause) {
+		t.recall(r)
+	}
 	t.setBlockers(r)
 	t.result.Position = 0
 	if r.Converts != 0 {

@@ -96,6 +96,13 @@ func (w *writer) useLocks(suffix string) (retry Step) {
 		"parents": []any{object{"grantId": held, "sessionId": a.id}}})
 	a.execute("renew", object{"grantId": a.acquire("leader", name("invoices/leader"), object{"metadata": "first"}), "metadata": "second"})
 	a.acquire("policy", name("limited"), nil)
+	a.acquire("idle", name("cached/idle"), object{"cached": true})
+	a.acquire("recalled", name("cached/recalled"), object{"cached": true})
+	b.execute("acquire", object{"owner": "recalling", "name": name("cached/recalled")})
+	a.execute("renew", object{"grantId": a.acquire("busy", name("cached/busy"), object{"cached": true})})
+	a.execute("release", object{"grantId": a.acquire("released", name("cached/released"), object{"cached": true})})
+	b.requests++
+	w.call("LockService/Acquire", object{"sessionId": b.id, "requestId": strconv.Itoa(b.requests), "owner": "provisional", "name": name("cached/busy")})
 	a.acquire("ordered", name("ranked"), nil)
 	parent := []any{object{"grantId": a.acquire("parent", name("scope"), nil), "sessionId": a.id}}
 	a.acquire("child", name("scope/child"), object{"parents": parent})
@@ -175,6 +182,7 @@ func (w *writer) useEverything(snapshot string) (state, local []Step) {
 		call("AdminService/ListFreezes", nil, "freezes"),
 		call("HistoryService/GetHistory", object{"name": "invoices", "subtree": true, "endTime": now}, "intervals"),
 		call("HistoryService/GetHistory", object{"name": "devices", "subtree": true, "endTime": now}, "intervals"),
+		call("HistoryService/GetHistory", object{"name": "cached", "subtree": true, "endTime": now}, "intervals"),
 		call("AuditService/ListAuditRecords", object{"category": "admin", "endTime": now}, "records"),
 		call("AuditService/ListAuditRecords", object{"category": "locks", "endTime": now}, "records"),
 		call("AuditService/ListAuditRecords", object{"category": "denials", "endTime": now}, "records"),

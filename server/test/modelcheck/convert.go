@@ -30,6 +30,7 @@ func arguments(command lockcmd.Command) model.Command {
 	case *lockcmd.Acquire:
 		m := callerCommand("Acquire", c.Caller)
 		m.MinHold, m.NotifyContention = c.MinHold, c.NotifyContention
+		m.Cached, m.Provisional = c.Cached, c.Provisional
 		m.Owner, m.Claims, m.Wait, m.Priority = c.Owner, claims(c.Claims), c.WaitLimit, c.Priority
 		m.Lease, m.MaxHold, m.LockDelay = c.Lease, c.MaxHold, c.LockDelay
 		m.ReleaseOwner, m.NoReentry = c.OnDeadlock == lockcmd.ReleaseOwner, c.NoReentry
@@ -47,7 +48,7 @@ func arguments(command lockcmd.Command) model.Command {
 	case *lockcmd.Convert:
 		m := callerCommand("Convert", c.Caller)
 		m.Grant, m.Name, m.Mode, m.Wait = int64(c.Grant), c.Name, model.Mode(c.Mode), c.WaitLimit
-		m.Parents = grantRefs(c.Parents)
+		m.Parents, m.Provisional = grantRefs(c.Parents), c.Provisional
 		m.Namespace, m.Priority, m.ReleaseOwner = c.Namespace, c.Priority, c.OnDeadlock == lockcmd.ReleaseOwner
 		return m
 	case *lockcmd.Renew:
@@ -159,6 +160,7 @@ var (
 		lockcmd.LockOrderViolated: "LOCK_ORDER_VIOLATED", lockcmd.DeclarationViolated: "DECLARATION_VIOLATED",
 		lockcmd.DeclarationLimit: "DECLARATION_LIMIT", lockcmd.SelfDeadlock: "SELF_DEADLOCK", lockcmd.ParentLost: "PARENT_LOST",
 		lockcmd.NotServed: "NOT_SERVED", lockcmd.WrongIncarnation: "FENCED", lockcmd.PlacementRefused: "PLACEMENT_REFUSED",
+		lockcmd.ForeignCachedGrant: "FOREIGN_CACHED_GRANT",
 	}
 	reasons = [...]string{
 		lockcmd.NotEnded: "", lockcmd.Released: "RELEASED", lockcmd.Closed: "CLOSED",
@@ -197,7 +199,7 @@ var violatedFields = map[lockcmd.CauseCode]string{
 
 var causes = map[lockcmd.CauseCode]string{
 	lockcmd.SuspendedByFreeze: "freeze", lockcmd.SuspendedByMove: "move",
-	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone",
+	lockcmd.SuspendedByGracePeriod: "grace period", lockcmd.SuspendedByTombstone: "tombstone", lockcmd.SuspendedByRecall: "recall",
 	lockcmd.ParentEnded: "parent", lockcmd.TakeExceedsSize: "take", lockcmd.SlotsOutOfRange: "slots",
 }
 
@@ -240,7 +242,8 @@ func grantFromTable(g lockcmd.GrantInfo) model.GrantInfo {
 		parents = append(parents, int64(id))
 	}
 	return model.GrantInfo{ID: int64(g.ID), Token: int64(g.Token), Claims: claims(g.Claims), Depth: g.Depth, Notice: noticeFromTable(g.Notice),
-		SessionDeadline: g.Deadlines.Session, LeaseDeadline: g.Deadlines.Lease, MaxHoldDeadline: g.Deadlines.MaxHold, Parents: parents}
+		SessionDeadline: g.Deadlines.Session, LeaseDeadline: g.Deadlines.Lease, MaxHoldDeadline: g.Deadlines.MaxHold, Parents: parents,
+		Cached: g.Cached, WasCached: g.WasCached}
 }
 
 func noticeFromTable(n *lockcmd.ReleaseNotice) model.Notice {

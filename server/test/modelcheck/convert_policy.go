@@ -25,6 +25,9 @@ func policyToModel(d policy.Document) (m model.Policy) {
 	for _, l := range d.Locks {
 		m.Locks = append(m.Locks, model.LockPolicy{Namespace: l.Namespace, Prefix: l.Prefix, LockSettings: model.LockSettings(l.LockSettings)})
 	}
+	for _, a := range d.Audit {
+		m.Audit = append(m.Audit, model.AuditRule(a))
+	}
 	return m
 }
 

@@ -56,6 +56,9 @@ func dumpModel(m *model.Table) string {
 		fmt.Fprintf(&b, "grant #%d token=%d %s depth=%d claims=%v lease=%d,%d max-hold=%d delay=%d ending=%d\n",
 			g.ID, g.Token, formatOwner(g.Owner), g.Depth, sortedClaims(g.Explicit), g.Lease, g.LeaseDeadline, g.MaxHoldDeadline, g.LockDelay,
 			enumValue(reasons[:], g.Ending))
+		if g.WasMarked {
+			fmt.Fprintf(&b, "grant #%d cached marked=%v\n", g.ID, g.Marked)
+		}
 	}
 	for _, g := range m.Tombstones {
 		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v imposed=%v\n", g.ID, g.Namespace, sortedClaims(g.Claims),
@@ -89,7 +92,7 @@ func dumpModel(m *model.Table) string {
 
 func dumpAuth(b *strings.Builder, m *model.Table) {
 	if m.Revision > 0 {
-		fmt.Fprintf(b, "policy revision=%d roles=%v quotas=%v audit=[]\n", m.Revision, m.Policy.Roles, quotasFromModel(m.Policy.Quotas))
+		fmt.Fprintf(b, "policy revision=%d roles=%v quotas=%v audit=%v\n", m.Revision, m.Policy.Roles, quotasFromModel(m.Policy.Quotas), m.Policy.Audit)
 	}
 	for _, token := range m.Tokens {
 		fmt.Fprintf(b, "token %s name=%s by=%q from=%d until=%d\n", token.ID, token.Name, token.CreatedBy, token.CreatedAt, token.ExpiresAt)

@@ -33,6 +33,7 @@ type generator struct {
 	batchLimit int               // exclusive limit on the size of an unscripted batch
 	nesting    int               // percentage of acquires that list parents
 	permits    int               // percentage of claims that are for permits
+	caching    int               // percentage of acquires that wish for a cached grant
 	upgraded   bool              // the scenario starts in the highest semantics version
 	lastNested *lockcmd.Acquire
 	admin      int    // percentage of commands that change the policy or tokens
@@ -109,6 +110,7 @@ func newGenerator(c chooser) *generator {
 	g.admin = pick(g, []int{0, 0, 0, 3, 10})
 	g.moves.percent = pick(g, []int{0, 0, 0, 0, 4})
 	g.upgraded = g.chance(70)
+	g.caching = pick(g, []int{0, 0, 15, 60})
 	return g
 }
 
@@ -242,7 +244,7 @@ func (g *generator) command() lockcmd.Command {
 	if g.moves.percent > 0 && g.chance(g.moves.percent) {
 		return g.move()
 	}
-	if g.permits > 0 && g.usesVersion4(4) {
+	if g.permits > 0 && g.usesNewVersion(4) {
 		return g.resize(pick(g, g.hot))
 	}
 	if g.chance(g.admin) {
@@ -388,6 +390,7 @@ func (g *generator) acquire(c *client) *lockcmd.Acquire {
 		g.declare(a)
 	}
 	a.Claims = g.number(a.Claims)
+	g.addHints(a)
 	return a
 }
 
@@ -403,18 +406,19 @@ func (g *generator) sessionless() lockcmd.Command {
 		return &lockcmd.Cancel{Caller: lockcmd.Caller{Principal: a.Principal}, Namespace: a.Namespace,
 			Nonce: a.Nonce}
 	}
+	g.addHints(a)
 	g.nonces = append(g.nonces, a)
 	return a
 }
 
-// usesVersion4 is like chance, but rarely true in a scenario that would probably reject the command.
-func (g *generator) usesVersion4(percent int) bool {
+// usesNewVersion is like chance, but rarely true in a scenario that would probably reject the command.
+func (g *generator) usesNewVersion(percent int) bool {
 	return g.chance(percent) && (g.upgraded || g.chance(5))
 }
 
 func (g *generator) renew(c *client, grant knownGrant) *lockcmd.Renew {
 	r := &lockcmd.Renew{Caller: g.caller(c), Grant: grant.id, Namespace: g.expectedNamespace(c), Lease: pick(g, leases), MinHold: pick(g, minHolds)}
-	if g.usesVersion4(40) {
+	if g.usesNewVersion(40) {
 		r.SetMetadata, r.Metadata = true, pick(g, metadataValues)
 	}
 	return r
@@ -438,6 +442,7 @@ func (g *generator) convert(c *client, grant knownGrant) *lockcmd.Convert {
 	if g.chance(g.nesting) {
 		v.Parents = g.parents()
 	}
+	v.Provisional = g.usesNewVersion(g.caching / 2)
 	return v
 }
 

@@ -28,7 +28,7 @@ func (g *generator) permitClaim(name string, size int) lockcmd.Claim {
 func (g *generator) number(claims []lockcmd.Claim) []lockcmd.Claim {
 	claims = slices.Clone(claims)
 	for i, c := range claims {
-		if c.Take > 0 && g.usesVersion4(60) {
+		if c.Take > 0 && g.usesNewVersion(60) {
 			preferred := []uint32{uint32(g.IntN(4)), uint32(g.IntN(6)), uint32(g.IntN(3))}
 			claims[i].Numbered, claims[i].Slots = true, lockcmd.NewSlots(preferred[:g.IntN(4)]...)
 		}
@@ -73,7 +73,7 @@ func (g *generator) permitCycles() {
 		commands = append(commands, g.scriptAcquire(pick(g, owners), 60_000, g.number(claims)...))
 	}
 	g.script = append(g.script, commands)
-	if g.usesVersion4(70) {
+	if g.usesNewVersion(70) {
 		g.enqueue(g.resize(g.scriptLockName(0), g.scriptLockName(1)))
 	}
 }

@@ -44,6 +44,9 @@ func (g *generator) administer() lockcmd.Command {
 	if g.chance(45) {
 		c.Policy.Locks = g.lockPolicies()
 	}
+	if g.caching > 0 && g.chance(40) {
+		c.Policy.Audit = []policy.AuditRule{{Namespace: pick(g, []string{"default", "other", "*"}), Prefix: pick(g, []string{"", "cold", pick(g, g.hot)})}}
+	}
 	if g.chance(25) {
 		c.CheckRevision, c.ExpectedRevision = true, g.revision-min(g.revision, uint64(g.IntN(3)))
 	}

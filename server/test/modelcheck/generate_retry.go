@@ -42,8 +42,8 @@ func changed[C any](command C, change func(*C)) *C {
 	return &command
 }
 
-// Each function changes one field. A command with reordered claims or other groups must still count
-// as a retry.
+// Each function changes one field. A command with reordered claims, other groups or other hints must still
+// count as a retry.
 var (
 	acquireChanges = []func(*lockcmd.Acquire){
 		func(a *lockcmd.Acquire) { a.Claims = slices.Clone(a.Claims); slices.Reverse(a.Claims) },
@@ -67,6 +67,7 @@ var (
 		func(a *lockcmd.Acquire) { a.LockDelay++ },
 		func(a *lockcmd.Acquire) { a.MinHold++ },
 		func(a *lockcmd.Acquire) { a.NotifyContention = !a.NotifyContention },
+		func(a *lockcmd.Acquire) { a.Hints = lockcmd.Hints{} },
 		func(a *lockcmd.Acquire) { a.OnDeadlock = lockcmd.ReleaseOwner - a.OnDeadlock },
 		func(a *lockcmd.Acquire) { a.NoReentry = !a.NoReentry },
 		func(a *lockcmd.Acquire) { a.Metadata += "2" },

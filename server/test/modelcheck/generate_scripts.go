@@ -14,6 +14,10 @@ func (g *generator) addScript() {
 		g.permitCycles()
 		return
 	}
+	if g.upgraded && g.chance(g.caching/2) {
+		g.cachedHolders()
+		return
+	}
 	switch g.IntN(20) {
 	case 0, 1, 2, 3:
 		g.holderCycle(2 + g.IntN(7))

@@ -26,7 +26,7 @@ const (
 	optClaim       = 'c' // name (counted from the one after the step's), mode, and from 13: permits, take, as optPermits; repeatable
 	optLockDelay   = 'd'
 	optDeclaration = 'e' // job, then name and mode of each further declared claim
-	optFlag        = 'f' // the boolean of the command
+	optFlag        = 'f' // the boolean of the command; an acquire wishes for a cached grant
 	optParent      = 'g' // grant, session, and if odd: an acquire does not enter it; repeatable
 	optNotify      = 'h'
 	optReentrant   = 'i'
@@ -43,7 +43,7 @@ const (
 	optText        = 't' // metadata or reason
 	optPrincipal   = 'u'
 	optOnDeadlock  = 'v'
-	optWait        = 'w'
+	optWait        = 'w' // wait limit, and if odd: the request is provisional
 	optMaxHold     = 'x'
 	optTTL         = 'y'
 	optSession     = 'z' // any known session, instead of the obvious one
@@ -57,7 +57,7 @@ const expand = 'Z'
 
 // stepKinds is indexed by letter. The comment of each function names the values that it takes.
 var stepKinds = ['Z' + 1]stepKind{
-	'A': {(*world).acquire, 40, "cccccccccdeeegggghiklmoooopprssstvwx"},
+	'A': {(*world).acquire, 40, "cccccccccdeeeffffffgggghiklmoooopprssstvwwx"},
 	'B': {(*world).abandon, 1, "q"},
 	'C': {(*world).cancel, 3, "kr"},
 	'D': {(*world).clearTombstone, 1, ""},
@@ -65,7 +65,7 @@ var stepKinds = ['Z' + 1]stepKind{
 	'F': {(*world).freeze, 6, "t"},
 	'G': {(*world).revokeGrant, 2, "t"},
 	'H': {(*world).shard, 2, "bf"},
-	'I': {(*world).acquireSessionless, 4, "cdeghlmopqstvwxy"},
+	'I': {(*world).acquireSessionless, 4, "cdefghlmopqstvwxy"},
 	'J': {(*world).snapshot, 1, ""},
 	'K': {(*world).renewSession, 1, "k"},
 	'L': {(*world).setLimits, 1, "fs"},
@@ -223,7 +223,7 @@ func randomSteps(r *rand.Rand, n int) (steps []step) {
 	for letter, kind := range stepKinds {
 		letters = append(letters, slices.Repeat([]byte{byte(letter)}, kind.weight*pick(r.IntN(4), 0, 1, 1, 3))...)
 	}
-	const themes = "ccceeggghimooopsssvx"
+	const themes = "ccceefffggghimooopsssvwx"
 	enabled, favorites := r.Uint32(), []byte{themes[r.IntN(len(themes))], themes[r.IntN(len(themes))]}
 	for range n {
 		s := randomStep(r, letters[r.IntN(len(letters))], enabled)

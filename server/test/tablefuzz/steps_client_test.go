@@ -54,6 +54,11 @@ func wait(s step) *durationpb.Duration {
 	return durationpb.New(choose(s, optWait, longWait, 0, time.Second, 100*time.Millisecond, time.Minute))
 }
 
+func isProvisional(s step) bool {
+	v, _ := s.option(optWait)
+	return v.at(1)%2 == 1
+}
+
 func text(s step) string     { return choose(s, optText, "", "note", "another \"note\" ✓") }
 func nonce(s step) string    { return choose(s, optNonce, "", "n0", "n1") }
 func priority(s step) int32  { return choose[int32](s, optPriority, 0, 1, -1, 100, -100) }
@@ -214,7 +219,7 @@ func (w *world) acquireRequest(s step) *v1.AcquireRequest {
 		Parents: w.listedGrants(s, false), Enclosing: w.listedGrants(s, true),
 		Lease: duration(s, optLease), MinHold: duration(s, optMinHold), MaxHold: duration(s, optMaxHold), LockDelay: duration(s, optLockDelay),
 		Owner:     choose(s, optOwner, "", "k", "l", "an owner key that is too long to be stored inline"),
-		Reentrant: choose(s, optReentrant, nil, new(false), new(true)), NotifyContention: s.has(optNotify),
+		Reentrant: choose(s, optReentrant, nil, new(false), new(true)), NotifyContention: s.has(optNotify), Cached: s.has(optFlag),
 	}
 	r.Claims = claims
 	if len(claims) == 1 {
@@ -239,8 +244,8 @@ func (w *world) acquireSessionless(s step) {
 	r := w.acquireRequest(s)
 	r.Namespace, r.Ttl, r.Nonce = namespace(s), ttl(s), cmp.Or(nonce(s), "generated"+strconv.Itoa(len(w.calls)))
 	w.call(&peerv1.Call{
-		Identity: identity(s, pick(s.at(0), alice, bob)),
-		Call:     &peerv1.Call_Operation{Operation: &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: r}}},
+		Identity: identity(s, pick(s.at(0), alice, bob)), Provisional: isProvisional(s),
+		Call: &peerv1.Call_Operation{Operation: &v1.Operation{Operation: &v1.Operation_Acquire{Acquire: r}}},
 	})
 }
 
@@ -328,7 +333,7 @@ func (w *world) operation(s step, from *session, sessionID, ack *uint64, op *v1.
 		call.Call = &peerv1.Call_Execute{Execute: &v1.ExecuteRequest{SessionId: uint64(from.id), Acked: acked(s, from), Operations: []*v1.Operation{op}}}
 	} else {
 		*sessionID, *ack = uint64(from.id), acked(s, from)
-		call.Call = &peerv1.Call_Operation{Operation: op}
+		call.Call, call.Provisional = &peerv1.Call_Operation{Operation: op}, isProvisional(s)
 	}
 	w.call(call)
 	w.execute = call.GetExecute()

@@ -94,7 +94,7 @@ func run(s script, h hooks) (f *failure) {
 	w.table = locktable.NewWithTuning(w.tuning)
 	w.propose(&lockcmd.Bootstrap{ClusterID: "fuzz", SessionKey: 1})
 	w.propose(&lockcmd.BeginTerm{})
-	w.setPolicy(step{item: item{letter: 'P'}})
+	w.setPolicy(firstPolicy(s))
 	w.commit()
 	for i, st := range s.steps {
 		w.logf("%v", st)
@@ -111,6 +111,15 @@ func run(s script, h hooks) (f *failure) {
 	w.finishWaiters()
 	w.endEverything()
 	return nil
+}
+
+// firstPolicy audits every lock, unless the script wishes for a cached grant, which that would rule out (HF-32.1).
+func firstPolicy(s script) step {
+	audited := ""
+	if slices.ContainsFunc(s.steps, func(st step) bool { return st.letter == 'A' && st.has(optFlag) }) {
+		audited = "job"
+	}
+	return step{item: item{letter: 'P', values: values{0, slices.Index(prefixes, audited)}}}
 }
 
 func (w *world) logf(format string, args ...any) {

@@ -80,6 +80,7 @@ var (
 		lockcmd.DeclarationViolated: "declaration_violated",
 		lockcmd.SelfDeadlock:        "self_deadlock",
 		lockcmd.ParentLost:          "parent_lost",
+		lockcmd.ForeignCachedGrant:  "foreign_cached_grant",
 		lockcmd.DeclarationLimit:    "declaration_limit",
 	}
 	//exhaustive:enforce

@@ -16,6 +16,7 @@ var suspensionReasons = map[lockcmd.CauseCode]string{
 	lockcmd.SuspendedByFreeze:    "frozen by an operator",
 	lockcmd.SuspendedByMove:      MoveReason,
 	lockcmd.SuspendedByTombstone: "blocked after a recovery or a move, because an earlier holder may still be running",
+	lockcmd.SuspendedByRecall:    "cached by a client that has not answered the recall",
 }
 
 // failureReasons explain a waiter that has failed (HF-4.15).

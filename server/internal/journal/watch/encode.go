@@ -20,6 +20,8 @@ const (
 	hasOperatorNotice             // its Reason and Deadline
 	hasMoveNotice                 // its ForMove
 	hasCause                      // Cause
+	isCached                      // Grant.Cached
+	wasCached                     // Grant.WasCached
 )
 
 // appendEvent encodes e for storage in a ring. The format never leaves the process, so it is
@@ -107,6 +109,12 @@ func flagsOf(e *lockcmd.Event) (flags int) {
 	if len(g.Parents) > 0 {
 		flags |= hasParents
 	}
+	if g.Cached {
+		flags |= isCached
+	}
+	if g.WasCached {
+		flags |= wasCached
+	}
 	if g.Notice != nil {
 		flags |= hasNotice
 		if g.Notice.ByOperator {
@@ -188,6 +196,7 @@ func readEvent(data []byte) (e lockcmd.Event) {
 		g.Deadlines.Session = lockcmd.Millis(r.fixed64())
 		g.Claims = r.claims()
 	}
+	e.Grant.Cached, e.Grant.WasCached = flags&isCached != 0, flags&wasCached != 0
 	if flags&hasDeadlines != 0 {
 		e.Grant.Deadlines.Lease, e.Grant.Deadlines.MaxHold = lockcmd.Millis(r.fixed64()), lockcmd.Millis(r.fixed64())
 	}

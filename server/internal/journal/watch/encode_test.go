@@ -15,3 +15,12 @@ func TestEncodingKeepsReleaseNotice(t *testing.T) {
 		}
 	}
 }
+
+// HF-32.7
+func TestEncodingKeepsCachedMark(t *testing.T) {
+	for _, want := range []lockcmd.GrantInfo{{ID: 1}, {ID: 1, WasCached: true}, {ID: 1, Cached: true, WasCached: true}} {
+		if got := readEvent(appendEvent(nil, &lockcmd.Event{Kind: lockcmd.EventGranted, Grant: want})).Grant; !reflect.DeepEqual(got, want) {
+			t.Errorf("got grant %+v, want %+v", got, want)
+		}
+	}
+}

@@ -297,7 +297,7 @@ func Check(t *locktable.Table) error {
 	}
 	for _, check := range []func(*state.State) error{
 		checkHash, checkSessions, checkGrants, checkLocks, checkOrder, checkGraph, checkSemaphores, checkTimers,
-		checkSuspensions, checkListeners, checkOperatorDeadlines, checkPlacements,
+		checkSuspensions, checkListeners, checkCachedGrants, checkOperatorDeadlines, checkPlacements,
 		checkPolicy, checkTokens, checkAccounts, checkDeclarations,
 	} {
 		if err := check(st); err != nil {

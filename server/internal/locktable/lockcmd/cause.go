@@ -54,6 +54,9 @@ const (
 	TakeExceedsSize // Numbers[0] is the size that an operator has set (HF-27.11)
 	SlotsOutOfRange // likewise; the free slots are above the number of permits that the request named
 
+	SuspendedByRecall // for the outcome Suspended; no arguments (HF-32.4)
+	ListsCachedGrant  // for ForeignCachedGrant; Numbers[0] is the grant (HF-32.6)
+
 	// CauseCodeEnd follows the last code.
 	CauseCodeEnd
 )

@@ -139,8 +139,9 @@ type (
 		Priority   int32
 		OnDeadlock DeadlockAction
 		NoReentry  bool
-		Parents    []GrantRef // grants that the request enters (HF-5.4)
-		Enclosing  []GrantRef // grants that the caller keeps while it waits, but does not enter (HF-5.5)
+		Hints
+		Parents   []GrantRef // grants that the request enters (HF-5.4)
+		Enclosing []GrantRef // grants that the caller keeps while it waits, but does not enter (HF-5.5)
 
 		// The remaining fields describe the implicit session of a sessionless acquire.
 		Namespace string
@@ -160,14 +161,15 @@ type (
 	// Convert changes the mode of one claim without releasing the grant (HF-5.2).
 	Convert struct {
 		Caller
-		Grant      GrantID
-		Name       string // may be empty if the grant has a single named claim
-		Mode       Mode   // None drops the claim
-		WaitLimit  Millis
-		Priority   int32
-		OnDeadlock DeadlockAction
-		Parents    []GrantRef // grants of the enclosing scopes (HF-5.4)
-		Namespace  string     // expected namespace; empty matches any (HF-5.3)
+		Grant       GrantID
+		Name        string // may be empty if the grant has a single named claim
+		Mode        Mode   // None drops the claim
+		WaitLimit   Millis
+		Priority    int32
+		OnDeadlock  DeadlockAction
+		Provisional bool       // see Hints
+		Parents     []GrantRef // grants of the enclosing scopes (HF-5.4)
+		Namespace   string     // expected namespace; empty matches any (HF-5.3)
 	}
 
 	// Renew extends a grant's lease (HF-2.5, HF-2.8).

@@ -73,6 +73,9 @@ func (c *Acquire) Kind() string { return "acquire" }
 func (c *Acquire) isCommand()   {}
 
 func (c *Acquire) MinVersion() uint32 {
+	if c.Hints != (Hints{}) {
+		return Version5
+	}
 	for i := range c.Claims {
 		if c.Claims[i].Numbered {
 			return Version4
@@ -120,10 +123,16 @@ func (c *Release) Size() int {
 	return commandOverhead + senderSize(c.Sender()) + len(c.Namespace)
 }
 
-func (c *Convert) Kind() string       { return "convert" }
-func (c *Convert) Idempotent() bool   { return c.Request != 0 }
-func (c *Convert) MinVersion() uint32 { return InitialVersion }
-func (c *Convert) isCommand()         {}
+func (c *Convert) Kind() string     { return "convert" }
+func (c *Convert) Idempotent() bool { return c.Request != 0 }
+func (c *Convert) isCommand()       {}
+
+func (c *Convert) MinVersion() uint32 {
+	if c.Provisional {
+		return Version5
+	}
+	return InitialVersion
+}
 
 func (c *Convert) Subject() Subject {
 	return Subject{Session: c.Session, Request: c.Request, Grant: c.Grant, Namespace: c.Namespace, Name: c.Name}

@@ -70,6 +70,7 @@ type GrantHolder struct {
 	Owner           string
 	Metadata        string
 	Held            Millis // age of the grant
+	Cached          bool   // see GrantInfo.WasCached
 }
 
 // HoldRecord describes a grant or a waiting request and whose it is, for the lock history (HF-20.1).
@@ -79,6 +80,7 @@ type HoldRecord struct {
 	Grant   GrantID // for a request, the grant that it converts
 	Token   Token
 	Claims  []Claim // named claims
+	Cached  bool    // see GrantInfo.WasCached
 
 	Principal       string
 	Session         SessionID

@@ -64,6 +64,7 @@ const (
 	QueueTooLarge                 // the sender has used its share of the namespace's wait queue (HF-12.2)
 	SelfDeadlock                  // the request would wait for the enclosing grant in Result.Cause (HF-5.5)
 	ParentLost                    // the required parent in Result.Cause is not held (HF-5.6)
+	ForeignCachedGrant            // the request lists the cached grant in Result.Cause, which another session holds (HF-32.6)
 )
 
 // EndReason is the reason why a session or grant ended.
@@ -93,6 +94,8 @@ type GrantInfo struct {
 	Token     Token
 	Claims    []Claim // named claims, sorted by name
 	Depth     uint32
+	Cached    bool // it is marked as cached, so it may be idle (HF-32.1)
+	WasCached bool // it is or was marked, so its age may cover many uses (HF-32.7)
 	Deadlines Deadlines
 	Parents   []GrantID // ascending; shared with the table, so read-only (HF-5.4)
 
@@ -163,6 +166,7 @@ type Blocker struct {
 	Grace     GraceCause // set for the grace period
 	Reason    string     // set for a freeze
 	ForMove   bool       // the freeze is the drain of a move, which has no Reason (HF-30.4)
+	Cached    bool       // the holder is marked as cached (HF-32.7)
 }
 
 // CycleStep is an owner on a deadlock cycle and the request with which it waits for the next owner.
@@ -200,6 +204,9 @@ func IsRefusal(command Command, result *Result) bool {
 
 // IsFailure reports whether a waiter has failed with the error that the cause describes (HF-4.15).
 func IsFailure(outcome Outcome, cause *Cause) bool { return outcome == Revoked && cause != nil }
+
+// IsRecalling reports whether only cached grants held a request back (HF-32.4).
+func IsRecalling(cause *Cause) bool { return cause != nil && cause.Code == SuspendedByRecall }
 
 // EarlierDeadline returns the earlier of two deadlines, where 0 means none.
 func EarlierDeadline(a, b Millis) Millis { return min(cmp.Or(a, b), cmp.Or(b, a)) }

@@ -4,7 +4,7 @@ import "errors"
 
 // MaxSemanticsVersion is the highest semantics version that this build can apply (HF-10.7). Increase
 // it when a release adds a command or a field, or changes the effect of an existing one.
-const MaxSemanticsVersion = Version4
+const MaxSemanticsVersion = Version5
 
 // Version2 adds BeginTerm, EndGrace and the proof of a revert (HF-6.5, HF-6.6, HF-23.10).
 const Version2 = 2
@@ -15,6 +15,9 @@ const Version3 = 3
 
 // Version4 adds required parents, changes of metadata, numbered permits and resizing (HF-5.6, HF-5.7, HF-27.10, HF-27.11).
 const Version4 = 4
+
+// Version5 adds cached grants (HF-32).
+const Version5 = 5
 
 // InitialVersion is the semantics version of a new table.
 const InitialVersion = 1

@@ -47,7 +47,9 @@ func appendSubtreeHolders(l *state.Lock, to []lockcmd.Blocker) []lockcmd.Blocker
 			break
 		}
 		if g := l.NS.State.GrantOf(h); h.Mode.Covers(lockcmd.S) {
-			to = append(to, lockcmd.Blocker{Kind: lockcmd.Holder, Name: l.Name, Mode: h.Mode, Session: g.Session().ID, Owner: g.Owner.Key, Grant: g.ID})
+			to = append(to, lockcmd.Blocker{
+				Kind: lockcmd.Holder, Name: l.Name, Mode: h.Mode, Session: g.Session().ID, Owner: g.Owner.Key, Grant: g.ID, Cached: g.Cache == state.Marked,
+			})
 		}
 	}
 	if wanted > 0 && len(to) == start {

@@ -54,6 +54,9 @@ func Dump(t *locktable.Table) string {
 		fmt.Fprintf(&b, "grant #%d token=%d %s depth=%d claims=%v lease=%d,%d max-hold=%d delay=%d ending=%d\n",
 			g.ID, g.Token(), state.FormatOwner(g.Session().ID, g.Owner.Key), g.Depth, g.NamedClaims(nil), g.Lease, g.LeaseEnd, g.MaxHoldEnd(),
 			g.LockDelay, reason)
+		if g.WasCached() {
+			fmt.Fprintf(&b, "grant #%d cached marked=%v\n", g.ID, g.Cache == state.Marked)
+		}
 	}
 	for _, ts := range st.TombstonesByGrant() {
 		fmt.Fprintf(&b, "tombstone #%d in %s claims=%v until=%d passed=%v imposed=%v\n", ts.Grant, ts.Namespace, ts.Claims,

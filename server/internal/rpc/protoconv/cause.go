@@ -52,6 +52,10 @@ func causeError(c *lockcmd.Cause) *v1.Error {
 		detail := apierror.New(apierror.ParentLost, n[0])
 		detail.Field = "parents"
 		return detail
+	case lockcmd.ListsCachedGrant:
+		detail := apierror.Invalid("parents", fmt.Sprintf("grant %d is a cached grant of another session", n[0]), "")
+		detail.Hint = "acquire that lock without the cached option, if another process has to enter it or list it as enclosing"
+		return detail
 	case lockcmd.TakeExceedsSize:
 		detail := resizeError(n[0], "fewer than the request takes")
 		detail.Field, detail.Limit, detail.Hint = "take", fmt.Sprintf("from 1 to %d", n[0]), "take fewer permits"
@@ -61,7 +65,8 @@ func causeError(c *lockcmd.Cause) *v1.Error {
 		detail.Field, detail.Limit = "permits", fmt.Sprintf("at least %d", n[0])
 		detail.Hint = "request the new number of permits, with an item for each new slot"
 		return detail
-	case lockcmd.SuspendedByFreeze, lockcmd.SuspendedByMove, lockcmd.SuspendedByGracePeriod, lockcmd.SuspendedByTombstone:
+	case lockcmd.SuspendedByFreeze, lockcmd.SuspendedByMove, lockcmd.SuspendedByGracePeriod, lockcmd.SuspendedByTombstone,
+		lockcmd.SuspendedByRecall:
 		// These explain an outcome, not a rejection.
 	case lockcmd.CauseCodeEnd:
 	}

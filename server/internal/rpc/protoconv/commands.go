@@ -19,6 +19,7 @@ func Commands(call *peerv1.Call, sender Sender) ([]lockcmd.Command, *v1.Error) {
 		return batchCommands(c.Execute, sender)
 	case *peerv1.Call_Operation:
 		command, err = OperationCommand(c.Operation, sender)
+		setProvisional(command, call.GetProvisional())
 	case *peerv1.Call_Abandon:
 		command = &lockcmd.Cancel{
 			Caller:    sender.caller(),
@@ -135,4 +136,14 @@ func revokeSessionCommand(req *v1.RevokeSessionRequest, sender Sender) (lockcmd.
 		checkNamespace(req.GetNamespace()),
 		fieldPath{}.checkString("reason", req.GetReason(), maxMetadataBytes),
 	)
+}
+
+// setProvisional passes the flag of a call on to its command, which may be nil (HF-32.5).
+func setProvisional(command lockcmd.Command, provisional bool) {
+	switch c := command.(type) { //nolint:gochecksumtype // the other commands recall nothing
+	case *lockcmd.Acquire:
+		c.Provisional = provisional
+	case *lockcmd.Convert:
+		c.Provisional = provisional
+	}
 }

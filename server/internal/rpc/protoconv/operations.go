@@ -150,6 +150,7 @@ func (b *commandBuilder) acquire(path fieldPath, req *v1.AcquireRequest) (lockcm
 	c.Owner, c.Metadata = req.GetOwner(), req.GetMetadata()
 	c.Priority = req.GetPriority()
 	c.NotifyContention = req.GetNotifyContention()
+	c.Cached = req.GetCached()
 	c.NoReentry = req.Reentrant != nil && !req.GetReentrant()
 	if c.Claims, err = path.parseClaims(req, &storage.claim); err != nil {
 		return nil, err

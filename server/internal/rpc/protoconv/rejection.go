@@ -74,7 +74,7 @@ func describeRejection(subject lockcmd.Subject, a Applied) *v1.Error {
 		}
 		return detail
 	case lockcmd.PolicyViolated, lockcmd.LockOrderViolated, lockcmd.DeclarationViolated, lockcmd.DeclarationLimit, lockcmd.SelfDeadlock,
-		lockcmd.ParentLost:
+		lockcmd.ParentLost, lockcmd.ForeignCachedGrant:
 		return causeError(a.Cause)
 	case lockcmd.ConversionWaiting:
 		return apierror.New(apierror.ConversionWaiting, subject.Grant)

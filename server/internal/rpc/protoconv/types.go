@@ -137,7 +137,7 @@ func (s *grantStorage) fill(g *lockcmd.GrantInfo) *v1.Grant {
 	}
 	out := &s.grant
 	out.Id, out.Token, out.Depth = int64(g.ID), int64(g.Token), g.Depth
-	out.ReleaseRequested = toReleaseNotice(g.Notice)
+	out.ReleaseRequested, out.Cached = toReleaseNotice(g.Notice), g.Cached
 	if g.Deadlines != (lockcmd.Deadlines{}) {
 		out.Deadlines = &s.deadlines
 		s.deadlines.SessionMs, s.deadlines.LeaseMs = g.Deadlines.Session, g.Deadlines.Lease
@@ -169,6 +169,7 @@ func toBlockers(blockers ...lockcmd.Blocker) []*v1.Blocker {
 			Reason:    b.Reason,
 			GrantId:   int64(b.Grant),
 			RequestId: b.Request,
+			Cached:    b.Cached,
 		}
 		if b.ForMove {
 			backing[i].Reason = activity.MoveReason

@@ -111,14 +111,22 @@ func explainDenials(ctx context.Context, reply *peerv1.Reply) {
 }
 
 // RouteOperation executes an operation that was sent outside a batch. If the operation has a wait
-// limit, RouteOperation blocks until the wait ends. A rejection is returned as the error.
+// limit, RouteOperation blocks until the wait ends. It also repeats an operation that only cached
+// grants hold back (HF-32.5). A rejection is returned as the error.
 func (r *Router) RouteOperation(ctx context.Context, id *peerv1.Identity, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
+	return repeatAfterRecall(ctx, r.stopping.Done(), op, func(op *v1.Operation, provisional bool) (*v1.OperationResult, *v1.Error) {
+		return r.routeOnce(ctx, id, op, provisional)
+	})
+}
+
+// routeOnce is RouteOperation without the repetitions after a recall.
+func (r *Router) routeOnce(ctx context.Context, id *peerv1.Identity, op *v1.Operation, provisional bool) (*v1.OperationResult, *v1.Error) {
 	// A sessionless acquire takes the blocking path even without a wait limit, because that path
 	// cleans up if the client disconnects.
 	if hasWaitLimit(op) || isSessionless(op) {
 		return r.await(ctx, id, op)
 	}
-	reply, err := r.RouteToLeader(ctx, &peerv1.Call{Identity: id, Call: &peerv1.Call_Operation{Operation: op}})
+	reply, err := r.RouteToLeader(ctx, &peerv1.Call{Identity: id, Call: &peerv1.Call_Operation{Operation: op}, Provisional: provisional})
 	if err := cmp.Or(err, reply.GetOperation().GetError()); err != nil {
 		return nil, err
 	}

@@ -1104,7 +1104,9 @@ type Blocker struct {
 	// For a freeze, the operator's explanation. For the grace period, its cause.
 	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Cluster time until a tombstone or the grace period ends. Unset for a holder or waiter.
-	ExpiresIn     *durationpb.Duration `protobuf:"bytes,23,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
+	ExpiresIn *durationpb.Duration `protobuf:"bytes,23,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
+	// For a holder, true if its grant is marked as cached, and may therefore be idle (HF-32.7).
+	Cached        bool `protobuf:"varint,24,opt,name=cached,proto3" json:"cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1207,6 +1209,13 @@ func (x *Blocker) GetExpiresIn() *durationpb.Duration {
 		return x.ExpiresIn
 	}
 	return nil
+}
+
+func (x *Blocker) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
 }
 
 // CycleStep describes one owner in a deadlock cycle and the claim that it is waiting for.
@@ -1406,7 +1415,7 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1c\n" +
 	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12+\n" +
-	"\x03age\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03age\"\xc7\x02\n" +
+	"\x03age\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03age\"\xdf\x02\n" +
 	"\aBlocker\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04mode\x18\x02 \x01(\x0e2\x11.holdfast.v1.ModeR\x04mode\x12,\n" +
@@ -1420,7 +1429,8 @@ const file_holdfast_v1_types_proto_rawDesc = "" +
 	"\x04take\x18\x14 \x01(\rR\x04take\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x128\n" +
 	"\n" +
-	"expires_in\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\"\xe3\x01\n" +
+	"expires_in\x18\x17 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\x12\x16\n" +
+	"\x06cached\x18\x18 \x01(\bR\x06cached\"\xe3\x01\n" +
 	"\tCycleStep\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +

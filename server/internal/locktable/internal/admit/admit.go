@@ -38,12 +38,16 @@ func Acquire(st *state.State, c *lockcmd.Acquire, spec *GrantSpec, orders *[]loc
 		}
 	}
 	spec.GrantOptions, spec.Nesting = c.GrantOptions.Clone(), resolveNesting(st, s, c)
+	if no := checkListed(st, s, spec.Parents); no != nil {
+		return no
+	}
 	if st.Admission.Policy.HasLockPolicies() {
 		if no := applyLockPolicies(st, s, spec.Named, &spec.GrantOptions); no != nil {
 			return no
 		}
 	}
 	spec.Inherited = InheritedDeadline(st, spec)
+	spec.Cached = c.Cached && mayCache(st, c, spec)
 	if c.WaitLimit > 0 {
 		if no := checkEnclosing(st, spec.Nesting, spec.Expanded); no != nil {
 			return no
@@ -55,6 +59,9 @@ func Acquire(st *state.State, c *lockcmd.Acquire, spec *GrantSpec, orders *[]loc
 // Upgrade checks an upgrade against its enclosing grants, the lock order and the declaration of its grant, which
 // it passes on to r. changed are the claims that the upgrade must wait for.
 func Upgrade(st *state.State, r *state.Request, changed []lockcmd.Claim, wait lockcmd.Millis, orders *[]lockcmd.LockOrder) *Rejection {
+	if no := checkListed(st, r.Session, r.Parents); no != nil {
+		return no
+	}
 	if wait > 0 {
 		if no := checkEnclosing(st, r.Nesting, changed); no != nil {
 			return no
@@ -117,6 +124,7 @@ type GrantSpec struct {
 	Arrival  lockcmd.Index
 
 	Inherited state.OperatorDeadline
+	Cached    bool // the grant is marked if it is made on arrival (HF-32.1)
 }
 
 // resolveNesting returns the valid parents of an acquire.

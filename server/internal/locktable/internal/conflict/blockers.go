@@ -55,7 +55,7 @@ func FindBlockers(r *state.Request, b *Blockage) {
 			}
 			g := l.NS.State.GrantOf(h)
 			b.Blockers = append(b.Blockers, lockcmd.Blocker{
-				Kind: lockcmd.Holder, Name: l.Name, Mode: h.Mode, Session: g.Session().ID,
+				Kind: lockcmd.Holder, Name: l.Name, Mode: h.Mode, Session: g.Session().ID, Cached: g.Cache == state.Marked,
 				Owner: g.Owner.Key, Grant: g.ID, Take: l.ClaimOf(g, h.Mode).Take,
 			})
 		}

@@ -66,6 +66,7 @@ const (
 	ExtRequired
 	ExtSlotLimits
 	ExtResize
+	ExtCached
 
 	FirstUnknownTag
 )

@@ -103,6 +103,11 @@ func (g *LoadedGrant) Decode(d *encoding.Decoder) lockcmd.SessionID {
 	if d.Extension(encoding.ExtRenewedIn) {
 		extras.RenewedIn = d.Uint()
 	}
+	if d.Extension(encoding.ExtCached) {
+		n := d.Uint()
+		d.FailIf(n != uint64(Marked) && n != uint64(Confirmed))
+		extras.Cache = CacheState(n)
+	}
 	return sessionID
 }
 

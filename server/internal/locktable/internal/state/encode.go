@@ -111,6 +111,9 @@ func (g *Grant) Encode(to []byte) []byte {
 	if e.Extension(encoding.ExtRenewedIn, g.RenewedIn != 0) {
 		e.Uint(g.RenewedIn)
 	}
+	if e.Extension(encoding.ExtCached, g.Cache != NeverCached) {
+		e.Uint(uint64(g.Cache))
+	}
 	return e.Encoder
 }
 

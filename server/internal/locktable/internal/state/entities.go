@@ -142,6 +142,7 @@ type GrantExtras struct {
 	RenewedIn uint64
 	Detail    string
 	Reserved  int64 // bytes for the tombstone that the grant may leave; 0 once it has ended (HF-16.2)
+	Cache     CacheState
 	Nesting
 	OperatorDeadline
 
@@ -158,7 +159,7 @@ var NoExtras GrantExtras
 func (x *GrantExtras) IsDefault() bool {
 	return x.GrantOptions == lockcmd.GrantOptions{} && x.NewToken == 0 && x.LeaseEnd == 0 && x.RenewedIn == 0 && x.Detail == "" &&
 		x.Parents == nil && x.OperatorDeadline == OperatorDeadline{} && x.Reserved == 0 && x.PendingConvert == nil && x.timers == nil &&
-		x.HoldsByName == nil
+		x.HoldsByName == nil && x.Cache == NeverCached
 }
 
 // MutableExtras returns the grant's own extras and allocates them if necessary.

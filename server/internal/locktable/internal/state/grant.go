@@ -178,6 +178,7 @@ func (st *State) FreeIfUnreferenced(g *Grant) {
 func (g *Grant) Info(named []lockcmd.Claim) lockcmd.GrantInfo {
 	return lockcmd.GrantInfo{
 		ID: g.ID, Token: g.Token(), Claims: named, Depth: g.Depth, Parents: g.Entered, Notice: g.Notice,
+		Cached: g.Cache == Marked, WasCached: g.WasCached(),
 		Deadlines: lockcmd.Deadlines{Session: g.Session().Deadline, Lease: g.LeaseEnd, MaxHold: g.MaxHoldEnd()},
 	}
 }
@@ -186,14 +187,14 @@ func (g *Grant) Holder(named []lockcmd.Claim) lockcmd.GrantHolder {
 	s := g.Session()
 	return lockcmd.GrantHolder{
 		Grant: g.ID, Claims: named, Principal: s.Principal, Session: s.ID, SessionMetadata: s.Metadata,
-		Owner: g.Owner.Key, Metadata: g.Metadata, Held: g.State().Globals.Time - g.GrantedAt,
+		Owner: g.Owner.Key, Metadata: g.Metadata, Held: g.State().Globals.Time - g.GrantedAt, Cached: g.WasCached(),
 	}
 }
 
 func (g *Grant) HoldRecord() lockcmd.HoldRecord {
 	s := g.Session()
 	return lockcmd.HoldRecord{
-		Since: g.GrantedAt, Grant: g.ID, Token: g.Token(), Claims: g.NamedClaims(nil),
+		Since: g.GrantedAt, Grant: g.ID, Token: g.Token(), Claims: g.NamedClaims(nil), Cached: g.WasCached(),
 		Principal: s.Principal, Session: s.ID, SessionMetadata: s.Metadata, Owner: g.Owner.Key, Metadata: g.Metadata,
 	}
 }

@@ -66,10 +66,13 @@ func (g *Grant) DeadlineKeys(yield func(DeadlineKey) bool) {
 	}
 }
 
-// IndexGrant adds a grant to the indexes of listeners and deadlines. Call it after a change to the grant's holds,
-// notice or end, and UnindexGrant before.
+// IndexGrant adds a grant to the indexes of listeners, marked holds and deadlines. Call it after a change to the
+// grant's holds, notice, mark or end, and UnindexGrant before.
 func (st *State) IndexGrant(g *Grant) {
 	st.addListener(g)
+	if g.Cache == Marked {
+		st.countMarked(g, +1)
+	}
 	for key := range g.DeadlineKeys {
 		st.Meter.Add(HoldSteps)
 		st.DeadlineIndex.Set(key)
@@ -78,6 +81,9 @@ func (st *State) IndexGrant(g *Grant) {
 
 func (st *State) UnindexGrant(g *Grant) {
 	st.removeListener(g)
+	if g.Cache == Marked {
+		st.countMarked(g, -1)
+	}
 	for key := range g.DeadlineKeys {
 		st.Meter.Add(HoldSteps)
 		st.DeadlineIndex.Delete(key)
@@ -96,7 +102,9 @@ type ListenerIndex struct {
 	Changed map[ListenerKey]bool // keys with a new listener or waiter in this batch
 }
 
-func (g *Grant) IsListener() bool { return g.NotifyContention && g.Notice == nil }
+func (g *Grant) IsListener() bool {
+	return (g.NotifyContention || g.Cache == Marked) && g.Notice == nil
+}
 
 // ListenerKeys yields the keys under which a listener is indexed.
 func (g *Grant) ListenerKeys(yield func(ListenerKey) bool) {

@@ -51,6 +51,7 @@ type State struct {
 	Freezes     map[string][]*FrozenPrefix // by namespace; sorted by prefix
 	FreezeCount int
 	Listeners   ListenerIndex
+	MarkedHolds map[LockRef]ModeCounts // the holds of marked grants; no value is zero
 
 	DeadlineIndex *btree.BTreeG[DeadlineKey]
 
@@ -89,18 +90,19 @@ type State struct {
 // New returns a state without entities, not even the globals.
 func New(tuning lockcmd.Tuning) *State {
 	st := &State{
-		Tuning:     tuning,
-		Sessions:   map[lockcmd.SessionID]*Session{},
-		Nonces:     map[NonceKey]*Nonce{},
-		Tombstones: map[lockcmd.GrantID]*Tombstone{},
-		Backlog:    Backlog{ByNamespace: map[string]*BacklogQueue{}, Resumable: map[ResumeKey]*BacklogItem{}, Changed: map[string]bool{}},
-		Namespaces: map[string]*Namespace{},
-		Accounts:   [lockcmd.ScopeCount]map[string]*Account{{}, {}},
-		Admission:  lockcmd.NewAdmissionState(),
-		Freezes:    map[string][]*FrozenPrefix{},
-		Placements: map[string]*StoredPlacement{},
-		Draining:   map[string]lockcmd.PlacementState{},
-		Listeners:  ListenerIndex{map[ListenerKey]*btree.Map[lockcmd.GrantID, *Grant]{}, map[ListenerKey]bool{}},
+		Tuning:      tuning,
+		Sessions:    map[lockcmd.SessionID]*Session{},
+		Nonces:      map[NonceKey]*Nonce{},
+		Tombstones:  map[lockcmd.GrantID]*Tombstone{},
+		Backlog:     Backlog{ByNamespace: map[string]*BacklogQueue{}, Resumable: map[ResumeKey]*BacklogItem{}, Changed: map[string]bool{}},
+		Namespaces:  map[string]*Namespace{},
+		Accounts:    [lockcmd.ScopeCount]map[string]*Account{{}, {}},
+		Admission:   lockcmd.NewAdmissionState(),
+		Freezes:     map[string][]*FrozenPrefix{},
+		Placements:  map[string]*StoredPlacement{},
+		Draining:    map[string]lockcmd.PlacementState{},
+		MarkedHolds: map[LockRef]ModeCounts{},
+		Listeners:   ListenerIndex{map[ListenerKey]*btree.Map[lockcmd.GrantID, *Grant]{}, map[ListenerKey]bool{}},
 
 		DeadlineIndex: newDeadlineIndex(),
 	}

@@ -91,6 +91,7 @@ func (d *Decoder) command(command *logv1.Command) lockcmd.Command {
 			Priority:   m.Priority,
 			OnDeadlock: deadlockAction(m.ReleaseOwner),
 			NoReentry:  m.NotReentrant,
+			Hints:      lockcmd.Hints{Cached: m.Cached, Provisional: m.Provisional},
 			Parents:    decodeGrantRefs(m.Parents),
 			Enclosing:  decodeGrantRefs(m.Enclosing),
 			Namespace:  d.str(m.Namespace),
@@ -128,6 +129,8 @@ func (d *Decoder) command(command *logv1.Command) lockcmd.Command {
 			OnDeadlock: deadlockAction(m.ReleaseOwner),
 			Parents:    decodeGrantRefs(m.Parents),
 			Namespace:  d.str(m.Namespace),
+
+			Provisional: m.Provisional,
 		}
 	case *logv1.Command_Renew:
 		m := c.Renew

@@ -32,13 +32,18 @@ func (e *encoder) entry(entry Entry) (*logv1.Entry, error) {
 // forVersion returns the command to write for c in an entry of the given semantics version.
 //
 // A command that needs a higher version must stay out of the log (HF-10.7). During a rolling upgrade,
-// new nodes would reject it, while old nodes would skip its unknown fields and apply it. It is
-// replaced by a command that every build rejects with InvalidVersion.
+// new nodes would reject it, while old nodes would skip its unknown fields and apply it. If it needs that
+// version only for its hints, it loses them (HF-32.1). Otherwise it is replaced by a command that every build
+// rejects with InvalidVersion.
 func forVersion(c lockcmd.Command, version uint32) lockcmd.Command {
-	if c != nil && c.MinVersion() > max(version, 1) {
-		return &lockcmd.SetSemantics{Version: 0}
+	version = max(version, lockcmd.InitialVersion)
+	if c == nil || c.MinVersion() <= version {
+		return c
 	}
-	return c
+	if plain := lockcmd.WithoutHints(c); plain.MinVersion() <= version {
+		return plain
+	}
+	return &lockcmd.SetSemantics{Version: 0}
 }
 
 func (e *encoder) command(m *logv1.Command, command lockcmd.Command) {
@@ -90,6 +95,8 @@ func (e *encoder) command(m *logv1.Command, command lockcmd.Command) {
 			Metadata:     e.str(c.Metadata),
 
 			NotifyContention: c.NotifyContention,
+			Cached:           c.Cached,
+			Provisional:      c.Provisional,
 		}}
 	case *lockcmd.Release:
 		m.Command = &logv1.Command_Release{Release: &logv1.Release{
@@ -109,6 +116,7 @@ func (e *encoder) command(m *logv1.Command, command lockcmd.Command) {
 			GrantId:      int64(c.Grant),
 			Name:         e.str(c.Name),
 			Mode:         uint32(c.Mode),
+			Provisional:  c.Provisional,
 			WaitMs:       c.WaitLimit,
 			Priority:     c.Priority,
 			ReleaseOwner: c.OnDeadlock == lockcmd.ReleaseOwner,

@@ -1114,8 +1114,12 @@ type Acquire struct {
 	MinHoldMs int64 `protobuf:"varint,40,opt,name=min_hold_ms,json=minHoldMs,proto3" json:"min_hold_ms,omitempty"`
 	// Whether a conflicting waiter causes a release request (HF-28.9).
 	NotifyContention bool `protobuf:"varint,41,opt,name=notify_contention,json=notifyContention,proto3" json:"notify_contention,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Whether the client would like to cache the grant (HF-32.1).
+	Cached bool `protobuf:"varint,42,opt,name=cached,proto3" json:"cached,omitempty"`
+	// Whether the node repeats the request after a recall, so that this outcome is not stored (HF-32.5).
+	Provisional   bool `protobuf:"varint,43,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Acquire) Reset() {
@@ -1295,6 +1299,20 @@ func (x *Acquire) GetNotifyContention() bool {
 	return false
 }
 
+func (x *Acquire) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
+}
+
+func (x *Acquire) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
 // GrantRef identifies a grant and the session that holds it.
 type GrantRef struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1465,7 +1483,9 @@ type Convert struct {
 	// Grants of the enclosing scopes.
 	Parents []*GrantRef `protobuf:"bytes,10,rep,name=parents,proto3" json:"parents,omitempty"`
 	// Expected namespace; empty matches any.
-	Namespace     string `protobuf:"bytes,11,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Namespace string `protobuf:"bytes,11,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// As in Acquire.
+	Provisional   bool `protobuf:"varint,12,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1575,6 +1595,13 @@ func (x *Convert) GetNamespace() string {
 		return x.Namespace
 	}
 	return ""
+}
+
+func (x *Convert) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 // Renew extends the lease of a grant.
@@ -3595,7 +3622,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\fCloseSession\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x18\n" +
-	"\aabandon\x18\x02 \x01(\bR\aabandon\"\xe3\x05\n" +
+	"\aabandon\x18\x02 \x01(\bR\aabandon\"\x9d\x06\n" +
 	"\aAcquire\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3620,7 +3647,9 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\tenclosing\x18\x12 \x03(\v2\x19.holdfast.log.v1.GrantRefR\tenclosing\x12>\n" +
 	"\vdeclaration\x182 \x01(\v2\x1c.holdfast.log.v1.DeclarationR\vdeclaration\x12\x1e\n" +
 	"\vmin_hold_ms\x18( \x01(\x03R\tminHoldMs\x12+\n" +
-	"\x11notify_contention\x18) \x01(\bR\x10notifyContention\"D\n" +
+	"\x11notify_contention\x18) \x01(\bR\x10notifyContention\x12\x16\n" +
+	"\x06cached\x18* \x01(\bR\x06cached\x12 \n" +
+	"\vprovisional\x18+ \x01(\bR\vprovisional\"D\n" +
 	"\bGrantRef\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3633,7 +3662,7 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\x05acked\x18\x03 \x01(\x04R\x05acked\x12\x19\n" +
 	"\bgrant_id\x18\x04 \x01(\x03R\agrantId\x12\x1c\n" +
 	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12$\n" +
-	"\x0ewaive_min_hold\x18\x06 \x01(\bR\fwaiveMinHold\"\xcd\x02\n" +
+	"\x0ewaive_min_hold\x18\x06 \x01(\bR\fwaiveMinHold\"\xef\x02\n" +
 	"\aConvert\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +
@@ -3648,7 +3677,8 @@ const file_holdfast_log_v1_log_proto_rawDesc = "" +
 	"\rrelease_owner\x18\t \x01(\bR\freleaseOwner\x123\n" +
 	"\aparents\x18\n" +
 	" \x03(\v2\x19.holdfast.log.v1.GrantRefR\aparents\x12\x1c\n" +
-	"\tnamespace\x18\v \x01(\tR\tnamespace\"\xb3\x02\n" +
+	"\tnamespace\x18\v \x01(\tR\tnamespace\x12 \n" +
+	"\vprovisional\x18\f \x01(\bR\vprovisional\"\xb3\x02\n" +
 	"\x05Renew\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +

@@ -624,7 +624,9 @@ type Call struct {
 	//	*Call_EndGracePeriod
 	Call isCall_Call `protobuf_oneof:"call"`
 	// The operations that the forwarding node traces.
-	Traces        []*TraceContext `protobuf:"bytes,14,rep,name=traces,proto3" json:"traces,omitempty"`
+	Traces []*TraceContext `protobuf:"bytes,14,rep,name=traces,proto3" json:"traces,omitempty"`
+	// For an `operation` that does not wait, true if the node repeats it after a recall (HF-32.5).
+	Provisional   bool `protobuf:"varint,15,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -831,6 +833,13 @@ func (x *Call) GetTraces() []*TraceContext {
 		return x.Traces
 	}
 	return nil
+}
+
+func (x *Call) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 type isCall_Call interface {
@@ -3499,7 +3508,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\bIdentity\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\tR\x06groups\x12\x19\n" +
-	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\xf5\t\n" +
+	"\btoken_id\x18\x03 \x01(\tR\atokenId\"\x97\n" +
+	"\n" +
 	"\x04Call\x126\n" +
 	"\bidentity\x18\x01 \x01(\v2\x1a.holdfast.peer.v1.IdentityR\bidentity\x127\n" +
 	"\aexecute\x18\x02 \x01(\v2\x1b.holdfast.v1.ExecuteRequestH\x00R\aexecute\x126\n" +
@@ -3521,7 +3531,8 @@ const file_holdfast_peer_v1_peer_proto_rawDesc = "" +
 	"\x06freeze\x18* \x01(\v2\x1a.holdfast.v1.FreezeRequestH\x00R\x06freeze\x12.\n" +
 	"\x04thaw\x18+ \x01(\v2\x18.holdfast.v1.ThawRequestH\x00R\x04thaw\x12N\n" +
 	"\x10end_grace_period\x18F \x01(\v2\".holdfast.v1.EndGracePeriodRequestH\x00R\x0eendGracePeriod\x126\n" +
-	"\x06traces\x18\x0e \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06tracesB\x06\n" +
+	"\x06traces\x18\x0e \x03(\v2\x1e.holdfast.peer.v1.TraceContextR\x06traces\x12 \n" +
+	"\vprovisional\x18\x0f \x01(\bR\vprovisionalB\x06\n" +
 	"\x04call\"n\n" +
 	"\fTraceContext\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\rR\toperation\x12 \n" +
