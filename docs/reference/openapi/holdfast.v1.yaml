@@ -462,6 +462,13 @@ components:
             Grants that the caller keeps while it waits but does not enter (HF-5.5). They count in deadlock
              detection as `parents` do. A request that would wait for one of them fails with SELF_DEADLOCK.
              At most 256, together with `parents`. Grants that are no longer held are ignored.
+        cached:
+          type: boolean
+          title: cached
+          description: |-
+            If true, the client would like to keep the grant between uses. `Grant.cached` says whether it may.
+             The client must then answer a release request at once, with `Release` if the grant is idle and
+             with `Renew` if it is in use (HF-32.1). Ignored without a session. Default: false.
       title: AcquireRequest
       additionalProperties: false
       description: AcquireRequest requests one or more locks. Either all are granted together or none is (HF-4.1).
@@ -533,6 +540,12 @@ components:
           title: retry_after
           description: For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
           $ref: '#/components/schemas/google.protobuf.Duration'
+        recalling:
+          type: boolean
+          title: recalling
+          description: |-
+            For SUSPENDED, true if only cached grants are in the way. Their holders have been asked to give
+             them up, so a retry with a new request ID may succeed within milliseconds (HF-32.4).
       title: AcquireResponse
       additionalProperties: false
       description: AcquireResponse reports the outcome of an acquire.
@@ -878,6 +891,10 @@ components:
           title: expires_in
           description: Cluster time until a tombstone or the grace period ends. Unset for a holder or waiter.
           $ref: '#/components/schemas/google.protobuf.Duration'
+        cached:
+          type: boolean
+          title: cached
+          description: For a holder, true if its grant is marked as cached, and may therefore be idle (HF-32.7).
       title: Blocker
       additionalProperties: false
       description: Blocker is a holder, tombstone or waiter that prevents a request from being granted (HF-4.2).
@@ -1347,6 +1364,12 @@ components:
           title: retry_after
           description: For SUSPENDED, the cluster time until a retry can succeed. Unset if that is unknown (HF-4.14).
           $ref: '#/components/schemas/google.protobuf.Duration'
+        recalling:
+          type: boolean
+          title: recalling
+          description: |-
+            For SUSPENDED, true if only cached grants are in the way. Their holders have been asked to give
+             them up, so a retry with a new request ID may succeed within milliseconds (HF-32.4).
       title: ConvertResponse
       additionalProperties: false
       description: ConvertResponse reports the outcome of a conversion.
@@ -1883,6 +1906,12 @@ components:
           title: error
           description: For OUTCOME, set if the request has failed with an error. The outcome is then REVOKED (HF-4.15).
           $ref: '#/components/schemas/holdfast.v1.Error'
+        recalling:
+          type: boolean
+          title: recalling
+          description: |-
+            For SUSPENDED, true if only cached grants are in the way. Their holders have been asked to give
+             them up, so a retry with a new request ID may succeed within milliseconds (HF-32.4).
       title: EventsResponse
       additionalProperties: false
       description: EventsResponse is one session event.
@@ -2771,6 +2800,12 @@ components:
           title: release_requested
           description: Set once the holder has been asked to release the grant (HF-28.9).
           $ref: '#/components/schemas/holdfast.v1.ReleaseNotice'
+        cached:
+          type: boolean
+          title: cached
+          description: |-
+            True while the grant is marked as cached: its client may be keeping it between uses, and gives it
+             up when asked. A renewal or conversion clears the mark (HF-32.1, HF-32.3).
       title: Grant
       additionalProperties: false
       description: Grant is a set of locks that an owner acquired with one request (HF-5.1).
@@ -6139,6 +6174,10 @@ components:
           type: boolean
           title: metadata_changed
           description: For CONVERTED, true if the grant's metadata has changed instead of a claim (HF-5.7).
+        cached:
+          type: boolean
+          title: cached
+          description: True if the affected grant is or was marked as cached, so that it may cover many uses (HF-32.7).
       title: WatchLocksResponse
       additionalProperties: false
       description: WatchLocksResponse is one lock event.
@@ -7741,7 +7780,8 @@ paths:
       summary: |-
         Acquire requests one or more locks atomically and blocks until the request has a final outcome,
          at the latest when its wait limit expires (HF-4.2). Without a session ID it opens an implicit
-         session that ends with the grant (HF-4.12).
+         session that ends with the grant (HF-4.12). If only cached grants are in the way, it gives their
+         holders until 2 s after its start to give them up, even without a wait limit (HF-32.5).
       description: It fails with QUEUE_FULL or QUOTA_EXCEEDED when a limit is reached (HF-12).
       operationId: LockService_Acquire
       parameters:
