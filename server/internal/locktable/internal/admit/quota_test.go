@@ -55,6 +55,11 @@ func TestByteQuotaBoundsMemory(t *testing.T) {
 		"listeners": func(i int) []lockcmd.Command {
 			return []lockcmd.Command{acquire(i, fmt.Sprint(i/2, deep), lockcmd.S, lockcmd.GrantOptions{NotifyContention: true})}
 		},
+		"cached grants": func(i int) []lockcmd.Command {
+			c := acquire(i, fmt.Sprint(i, deep), lockcmd.S, lockcmd.GrantOptions{})
+			c.Cached = true
+			return []lockcmd.Command{c}
+		},
 		"declarations": func(i int) []lockcmd.Command {
 			c := acquire(i, fmt.Sprint(i), lockcmd.X, lockcmd.GrantOptions{Declaration: &lockcmd.Declaration{ID: "job"}})
 			c.Session, c.Request, c.Namespace, c.TTL = 0, 0, fmt.Sprint("n", i), tabletest.Day
@@ -66,6 +71,7 @@ func TestByteQuotaBoundsMemory(t *testing.T) {
 		},
 	} {
 		f := tabletest.NewFixture(100)
+		f.MustApply(t, &lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion}, lockcmd.Done)
 		f.MustApply(t, &lockcmd.SetPolicy{Policy: policy.Document{Quotas: []policy.Quota{{Principal: "*", MaxBytes: quota}}}}, lockcmd.Done)
 		growth := tabletest.LiveHeapGrowth(func() {
 			for i := 1; f.Send(step(i)).Results[0].Quota.Resource != lockcmd.ResourceBytes; i++ {
