@@ -11,5 +11,5 @@ test("HF-11.37: the lock of a collected handle is logged, and released at the se
   const program = path.join(import.meta.dirname, "../programs/drop_handles.js");
   const args = ["--expose-gc", program, server.url, uniqueName()];
   const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
-  assert.deepEqual(JSON.parse(stdout), { before: 8, after: ["kept", "signal", "listener", "block"], kept: true });
+  assert.deepEqual(JSON.parse(stdout), { before: 9, after: ["kept", "signal", "listener", "block"], kept: true });
 });

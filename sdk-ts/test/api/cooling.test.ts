@@ -10,7 +10,8 @@ test("the period doubles from 100 ms to 30 s, ignores causes meanwhile, and star
   let now = 0;
   const period = (): number => {
     const start = now;
-    for (keys.start("a", now); keys.has("a", now); now += 100) keys.start("a", now);
+    keys.start("a", now);
+    for (; keys.has("a", now); now += 100) keys.start("a", now);
     return now - start;
   };
   assert.deepEqual(Array.from({ length: 11 }, period), [100, 200, 400, 800, 1600, 3200, 6400, 12_800, 25_600, 30_000, 30_000]);

@@ -17,13 +17,15 @@ class Job {
 }
 
 async function held(): Promise<string[]> {
-  const names = ["plain", "field", "run", "race", "kept", "signal", "listener", "block"];
+  const names = ["plain", "field", "run", "race", "cached", "kept", "signal", "listener", "block"];
   const locks = await Promise.all(names.map((name) => client.getLock(`${prefix}/${name}`)));
   return names.filter((_, i) => locks[i]!.holders.length > 0);
 }
 
 async function dropHandles(): Promise<void> {
   await acquire("plain");
+  await client.lock(`${prefix}/cached`, { cached: true }).using(() => undefined);
+  await client.lock(`${prefix}/cached`, { cached: true }).acquire();
   await new Job().start();
   await client.run(() => acquire("run").then(() => undefined));
   await Promise.race([acquire("race"), Promise.resolve()]);
@@ -34,8 +36,8 @@ async function dropHandles(): Promise<void> {
 
 const kept = await acquire("kept");
 await dropHandles();
-const collected = (): string[] => warnings.filter((message) => message.includes("drop_handles.js"));
-while (collected().length < 4) {
+const collected = (): string[] => warnings.filter((message) => /drop_handles\.js|reused cached lock/.test(message));
+while (collected().length < 5) {
   await sleep(100);
   globalThis.gc!();
 }
