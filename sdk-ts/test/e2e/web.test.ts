@@ -217,6 +217,23 @@ test("a page can acquire, renew, wait for and lose a lock", async () => {
   assert.equal(await browser.eval("lost"), "revoked");
 });
 
+test("a page reuses a cached lock, and gives it up in the middle of a loop of hits", async () => {
+  await using node = createClient({ endpoints: server.url });
+  await browser.eval(`void (globalThis.loop = (async () => {
+    await using cached = holdfast.createClient({ endpoints: "${server.url}" });
+    const lock = cached.lock("web/cached", { cached: true });
+    for (let last; !globalThis.stopped; ) {
+      const token = await lock.using((h) => h.token);
+      if (token === last) globalThis.reused = String(token);
+      last = token;
+    }
+  })())`);
+  await eventually(async () => (await browser.eval("globalThis.reused")) !== undefined);
+  const [reused, token] = await node.lock("web/cached").using(async (h) => [await browser.eval("reused"), h.token] as const);
+  assert.ok(BigInt(String(reused)) < token, `the page reused token ${String(reused)} while ${token} was held`);
+  await browser.eval("globalThis.stopped = true, loop");
+});
+
 test("explicit owners are reentrant, and concurrent operations are batched", async () => {
   const reenteredAndBatched = await browser.eval(`(async () => {
     const owner = client.owner();
