@@ -32,6 +32,7 @@ import (
 const (
 	stallThreshold = 250 * time.Millisecond // age of a call at which polling starts
 	confirmTimeout = 500 * time.Millisecond // for the node to report a new term
+	busyInterval   = 2 * time.Second        // between scans under load: thousands of clients may share a process
 	pollTimeout    = 15 * time.Second       // the server responds within 10s
 	witnessBackoff = 5 * time.Second        // after every witness has failed in turn
 )
@@ -139,11 +140,21 @@ func (m *Monitor) run(ctx context.Context) {
 	next, failures := int(rand.Int32N(1<<16)), 0 //nolint:gosec // only spreads load
 	for sleep(ctx, stallThreshold) {
 		stalled, running := m.scan()
+		if !running {
+			return
+		}
+		if !stalled {
+			continue
+		}
+		if m.Busy(m.knownTerm()) {
+			if m.Slow() {
+				sleep(ctx, busyInterval)
+			}
+			continue
+		}
 		witnesses := slices.DeleteFunc(slices.Clone(m.Endpoints()), func(w *Monitor) bool { return w == m })
 		switch {
-		case !running:
-			return
-		case !stalled, len(witnesses) == 0, m.Busy(m.knownTerm()):
+		case len(witnesses) == 0:
 		case m.consult(ctx, witnesses[next%len(witnesses)]):
 			failures = 0
 		default:

@@ -201,3 +201,16 @@ func TestDeposedLeaderHasTheFullTimeForLaterCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestStalledCallsAreScannedRarelyUnderLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, polls := monitorFirst(t, frozen, leading(2))
+		m.Busy, m.Slow = func(uint64) bool { return true }, func() bool { return true }
+		var scans atomic.Int32
+		m.Track(func() {}, func() bool { return scans.Add(1) > 0 }, true)
+		time.Sleep(20 * time.Second)
+		if scans.Load() > 10 || polls.Load() > 0 {
+			t.Errorf("%d scans and %d polls in 20s, want at most 10 and none", scans.Load(), polls.Load())
+		}
+	})
+}

@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -30,6 +31,12 @@ const (
 	batchBufferBytes = 8 << 10 // per connection and direction; holds roughly 100 operations
 )
 
+// keyExchanges are the defaults of crypto/tls. Unless they are listed, it also generates a P-384 key share for each
+// handshake, which takes a quarter of the client's time and which no node uses.
+var keyExchanges = []tls.CurveID{
+	tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024, tls.CurveP384, tls.CurveP521, tls.X25519, tls.CurveP256,
+}
+
 // newRoundTripper creates a connection pool. Batches use HTTP/1.1, because they need no multiplexing
 // and net/http spends less CPU on it. Other RPCs use HTTP/2, which is negotiated over TLS and assumed
 // in plaintext.
@@ -44,6 +51,9 @@ func (t *Transport) newRoundTripper(ep *Endpoint, kind PoolKind) http.RoundTripp
 		TLSHandshakeTimeout: dialTimeout,
 		DisableCompression:  true,
 		Protocols:           new(http.Protocols),
+	}
+	if config := rt.TLSClientConfig; config != nil && len(config.CurvePreferences) == 0 {
+		config.CurvePreferences = keyExchanges
 	}
 	if t.cfg.Generic != nil {
 		t.cfg.Generic.configure(rt)
