@@ -104,11 +104,13 @@ func limitEachNode(cluster system.System) (func(), error) {
 }
 
 // crowd runs X separate, secured clients with default settings, each of which locks every 20 s for five minutes.
+// They first connect over two minutes. Both ends of each TLS handshake run on this machine, and a faster start would
+// measure those.
 func (s *Suite) crowd(ctx context.Context) error {
 	clients := sized(s, s.Crowd, 20)
 	h := &system.Holdfast{Secured: true}
 	return s.with(ctx, h, func() error {
-		crowd := worker.Crowd{Endpoints: h.Addresses(), Period: sized(s, 20*time.Second, 2*time.Second), Periods: sized(s, 15, 2)}
+		crowd := worker.Crowd{Endpoints: h.Addresses(), Period: sized(s, 20*time.Second, 2*time.Second), Ramp: sized(s, 6, 1), Periods: sized(s, 15, 2)}
 		parts := make([]worker.CrowdResult, (clients+clientsPerProcess-1)/clientsPerProcess)
 		if err := load.Each(len(parts), func(i int) error {
 			part := crowd

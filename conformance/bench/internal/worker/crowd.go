@@ -11,19 +11,20 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-// Crowd is separate SDK clients with default settings, which start evenly over one period and then lock once in each.
+// Crowd is separate SDK clients with default settings, which start evenly over the first periods and lock once in each.
 // Credentials are in the usual variables.
 type Crowd struct {
 	Endpoints []string
 	Prefix    string // of each client's lock
 	Clients   int
 	Period    time.Duration
-	Periods   int // after the one in which the clients start
+	Ramp      int // periods in which the clients start
+	Periods   int // after those
 }
 
 // CrowdResult is the outcome of a Crowd.
 type CrowdResult struct {
-	Acquire      load.Latencies // unsorted, and without each client's first acquire
+	Acquire      load.Latencies // unsorted, and without those of the ramp
 	Failed       int            // acquires or releases
 	LostSessions int
 	FirstError   string
@@ -35,7 +36,9 @@ func (c Crowd) Run(ctx context.Context) (CrowdResult, error) {
 	var total CrowdResult
 	start := time.Now()
 	err := load.Each(c.Clients, func(i int) error {
-		r, err := c.runClient(ctx, fmt.Sprint(c.Prefix, i), start.Add(c.Period*time.Duration(i)/time.Duration(c.Clients)))
+		skipped := i % c.Ramp
+		first := start.Add(c.Period*time.Duration(skipped) + c.Period*time.Duration(i)/time.Duration(c.Clients))
+		r, err := c.runClient(ctx, fmt.Sprint(c.Prefix, i), first, c.Ramp-skipped)
 		mu.Lock()
 		defer mu.Unlock()
 		total.Add(r)
@@ -51,20 +54,20 @@ func (r *CrowdResult) Add(other CrowdResult) {
 }
 
 // runClient detects a lost session by the new one that replaces it.
-func (c Crowd) runClient(ctx context.Context, name string, first time.Time) (r CrowdResult, _ error) {
+func (c Crowd) runClient(ctx context.Context, name string, first time.Time, ramp int) (r CrowdResult, _ error) {
 	client, err := holdfast.New(holdfast.Endpoints(c.Endpoints...))
 	if err != nil {
 		return r, err
 	}
 	var session uint64
-	for period := range c.Periods + 1 {
+	for period := range ramp + c.Periods {
 		due := first.Add(time.Duration(period) * c.Period)
 		if err := load.Sleep(ctx, time.Until(due)); err != nil {
 			return r, err
 		}
 		attempt, cancel := context.WithTimeout(ctx, c.Period)
 		err := client.Lock(name).Do(attempt, func(_ context.Context, h *holdfast.Handle) error {
-			if period > 0 {
+			if period >= ramp {
 				r.Acquire = append(r.Acquire, time.Since(due))
 			}
 			if session != 0 && session != h.SessionID() {
