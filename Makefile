@@ -64,10 +64,10 @@ test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java
 
 .PHONY: lint
 lint: ## Run all linters, and check documents, generated files and API compatibility.
-	@+$(call run-steps,1,go-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test bench-check generate-check)
+	@+$(call run-steps,1,go-lint operator-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test bench-check generate-check)
 
 E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e \
-             integrations-python integrations-postgres integrations-schedulers adapters-test install-e2e earlier-drivers
+             integrations-python integrations-postgres integrations-schedulers adapters-test operator-e2e install-e2e earlier-drivers
 # Otherwise make would start the longest steps last, because they wait for these builds.
 $(E2E_STEPS:%=step-%): | build chaos-build earlier-build
 

@@ -5,13 +5,14 @@ go 1.27.0
 replace (
 	github.com/holdfast-dev/holdfast/proto => ../../proto
 	github.com/holdfast-dev/holdfast/sdk-go => ../../sdk-go
+	github.com/holdfast-dev/holdfast/server/deploy/helm => ../deploy/helm
 )
 
 require (
 	connectrpc.com/connect v1.21.1
 	github.com/go-logr/logr v1.4.4
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270108004148-e2d715045719
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270108004148-e2d715045719
+	github.com/holdfast-dev/holdfast/proto v0.0.0
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0
 	github.com/holdfast-dev/holdfast/server/deploy/helm v0.0.0
 	helm.sh/helm/v4 v4.3.3
 	k8s.io/api v0.38.0
@@ -88,5 +89,3 @@ require (
 	sigs.k8s.io/structured-merge-diff/v7 v7.0.1 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
-
-replace github.com/holdfast-dev/holdfast/server/deploy/helm => ../deploy/helm

@@ -91,7 +91,7 @@ go-race-concurrent:
 
 # Fills the Go build cache and the linter's cache for `make lint` and `make race-quick`, and runs no tests.
 .PHONY: precompile
-precompile: go-lint $(BUF) plugins
+precompile: go-lint operator-lint $(BUF) plugins
 	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT_PACKAGES) > /dev/null
 	$(BENCH) list -test -export ./... > /dev/null
 
@@ -111,7 +111,7 @@ go-vulncheck: .bin/govulncheck
 	@$(GOVULNCHECK) -mode query -format json stdlib@$(RELEASE_GO:go%=v%) > /dev/null || \
 		{ echo "NOTHING WAS CHECKED: the vulnerability database is unreachable; set VULN_DB to use a mirror or a copy" >&2; exit 1; }
 	CGO_ENABLED=0 $(GOVULNCHECK) -C server ./... ../sdk-go/... ../conformance/...
-	for module in $(ADAPTERS); do GOWORK=off CGO_ENABLED=0 $(GOVULNCHECK) -C $$module ./...; done
+	for module in $(ADAPTERS) $(OPERATOR); do GOWORK=off CGO_ENABLED=0 $(GOVULNCHECK) -C $$module ./...; done
 
 FUZZTIME ?= 1m
 

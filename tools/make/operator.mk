@@ -23,7 +23,21 @@ operator-programs:
 	@$(REQUIRE) etcd conda etcd=3.4.16
 	@for program in kube-apiserver kube-controller-manager; do $(REQUIRE) $$program conda kubernetes-server=1.34.3; done
 
-# Runs the operator against an API server and real nodes. Requires Linux. The tests mostly wait.
+# The tests run the operator against an API server and real nodes, and require Linux. CI has no time for these.
+OPERATOR_LONG_TESTS := TestVotersScaleOneAtATime|TestRestoreRunsOnlyWhenAsked|TestFirstInstallCanBeCorrected|TestGatewaysFollowTheAutoscaler
+OPERATOR_TEST        = cd $(OPERATOR) && HOLDFAST_BIN=$(ROOT)/bin/holdfast $(OPERATOR_ENV) $(GO_TEST) -count=1 -parallel 4 -timeout 30m
+DEPLOY_TESTS        += operator-long-test
+
 .PHONY: operator-e2e
 operator-e2e: build operator-programs
-	HOLDFAST_BIN=$(ROOT)/bin/holdfast $(OPERATOR_ENV) go -C $(OPERATOR) test -vet=off -count=1 -parallel 4 -timeout 20m ./...
+	$(OPERATOR_TEST) -skip '$(OPERATOR_LONG_TESTS)' ./...
+
+.PHONY: operator-long-test
+operator-long-test: build operator-programs
+	$(OPERATOR_TEST) -run '$(OPERATOR_LONG_TESTS)' ./test
+
+.PHONY: operator-lint
+operator-lint: .bin/golangci-lint
+	cd $(OPERATOR) && $(OPERATOR_ENV) $(GOLANGCI_LINT)
+	cd $(dir $(CHART)) && GOWORK=off $(GOLANGCI_LINT)
+	GOWORK=off go -C $(OPERATOR) mod tidy -diff

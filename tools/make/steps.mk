@@ -11,7 +11,7 @@ run-steps = rm -f $(2:%=.cache/logs/%.*); \
 step-%:
 	+@tools/make/step.sh run $* $(MAKE) $(^:%=-o %) $*
 
-step-server-test step-server-e2e step-go-test step-openapi-test step-adapters-test: build
+step-server-test step-server-e2e step-go-test step-openapi-test step-adapters-test step-operator-e2e: build
 step-server-e2e step-earlier-drivers: earlier-build
 step-chaos-quick step-drill: build chaos-build
 step-drill: failpoints-build
@@ -19,8 +19,8 @@ step-python-test step-python-e2e: build python-setup
 step-java-test step-java-e2e: build java-driver
 # Two Maven builds must not compile the same module at the same time.
 step-integrations-java: build | step-java-e2e
-# The install test reuses what the adapters' tests compile.
-step-install-e2e: | step-adapters-test
+# These reuse what the adapters' tests compile.
+step-install-e2e step-operator-e2e: | step-adapters-test
 step-ts-test step-ts-e2e: build ts-setup
 step-console-test: $(CONSOLE_READY)
 step-console-e2e: build

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,9 +19,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/operator/api/v1alpha1"
 	"github.com/holdfast-dev/holdfast/server/operator/internal/testenv"
@@ -42,6 +44,8 @@ type fixture struct {
 	operator  *testenv.Operator
 	// cluster is the resource as last read.
 	cluster *v1alpha1.HoldfastCluster
+	// progress is what was last logged of its status.
+	progress string
 }
 
 // newFixture creates the namespace, and starts an operator for it and for any other namespaces.
@@ -96,12 +100,10 @@ func (f *fixture) refresh() {
 // update changes the spec.
 func (f *fixture) update(change func(*v1alpha1.HoldfastClusterSpec)) {
 	f.t.Helper()
-	f.must(retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		f.refresh()
-		patch := client.MergeFrom(f.cluster.DeepCopy())
-		change(&f.cluster.Spec)
-		return env.Client.Patch(f.t.Context(), f.cluster, patch)
-	}))
+	f.refresh()
+	patch := client.MergeFrom(f.cluster.DeepCopy())
+	change(&f.cluster.Spec)
+	f.must(env.Client.Patch(f.t.Context(), f.cluster, patch))
 }
 
 // set merges values, in YAML, into the spec.
@@ -115,6 +117,10 @@ func (f *fixture) awaitCondition(kind string, status metav1.ConditionStatus, rea
 	f.t.Helper()
 	testenv.Await(f.t, func() error {
 		f.refresh()
+		if c := meta.FindStatusCondition(f.cluster.Status.Conditions, v1alpha1.ConditionProgressing); c != nil && c.Reason+c.Message != f.progress {
+			f.progress = c.Reason + c.Message
+			f.t.Logf("%s, %d crashes: %s: %.120q", time.Now().Format(time.TimeOnly), f.operator.Crashes.Load(), c.Reason, c.Message)
+		}
 		return f.hasCondition(kind, status, reason, text)
 	})
 }
@@ -196,4 +202,80 @@ func (f *fixture) wantStopped(want ...string) {
 	if got := f.stopped(); !slices.Equal(got, want) {
 		f.t.Fatalf("the stopped pods are %v, want %v", got, want)
 	}
+}
+
+// holdLock acquires a lock with a token, and returns a function that fails the test if it has been lost.
+func (f *fixture) holdLock(token string) (check func()) {
+	f.t.Helper()
+	c := f.newClient(token, holdfast.WithTTL(10*time.Minute), holdfast.WithCallTimeout(time.Minute), holdfast.WithLogger(slog.New(slog.DiscardHandler)))
+	handle, err := c.Lock("held").Acquire(f.t.Context())
+	f.must(err)
+	return func() {
+		f.t.Helper()
+		info, err := c.GetLock(f.t.Context(), "held")
+		f.must(errors.Join(err, handle.Check()))
+		if len(info.Holders) != 1 || info.Holders[0].Grant.Token != handle.Token() {
+			f.t.Fatalf("the holders are %+v, want the grant with the token %d", info.Holders, handle.Token())
+		}
+	}
+}
+
+// callCluster calls the cluster's ClusterService as an administrator, until it succeeds.
+func callCluster[T any](f *fixture, rpc func(context.Context, holdfastv1connect.ClusterServiceClient) (T, error)) (response T) {
+	f.t.Helper()
+	c, err := env.Connector.Connect(f.t.Context(), f.cluster)
+	f.must(err)
+	defer c.Close()
+	testenv.Await(f.t, func() error {
+		ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Second)
+		defer cancel()
+		response, err = holdfast.Call(ctx, c.RPCClient, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (T, error) {
+			return rpc(ctx, holdfastv1connect.NewClusterServiceClient(n, n.URL()))
+		})
+		return err
+	})
+	return response
+}
+
+func (f *fixture) clusterStatus() *v1.GetStatusResponse {
+	f.t.Helper()
+	return callCluster(f, func(ctx context.Context, c holdfastv1connect.ClusterServiceClient) (*v1.GetStatusResponse, error) {
+		return c.GetStatus(ctx, &v1.GetStatusRequest{})
+	})
+}
+
+// setDeadline sets the time after which the operator reports a missing server.
+func (f *fixture) setDeadline(seconds int32) {
+	f.t.Helper()
+	f.update(func(spec *v1alpha1.HoldfastClusterSpec) { spec.ProgressDeadlineSeconds = seconds })
+}
+
+// fail kills a server and keeps it down, and waits until the operator has noticed.
+func (f *fixture) fail(pod string) {
+	f.t.Helper()
+	env.Kubelet.SetFault(f.namespace, pod, testenv.Down)
+	f.awaitCondition(v1alpha1.ConditionDegraded, metav1.ConditionTrue, "ServerUnavailable", pod+" is not ready")
+}
+
+func (f *fixture) repair(pod string) { env.Kubelet.SetFault(f.namespace, pod, testenv.Healthy) }
+
+// wantOneAtATime fails the test if one of three servers has been stopped while another was not ready. It
+// skips the given number of earlier stops.
+func (f *fixture) wantOneAtATime(skip int) {
+	f.t.Helper()
+	for _, stop := range env.Kubelet.Stops(f.namespace)[skip:] {
+		if len(stop.Ready) != 2 {
+			f.t.Errorf("%s was stopped while only %v were ready, want both others", stop.Pod, stop.Ready)
+		}
+	}
+}
+
+// crashAfterWrites restarts the operator at every step from now on.
+func (f *fixture) crashAfterWrites() {
+	f.operator.CrashAfterWrites.Store(true)
+	f.t.Cleanup(func() {
+		if f.operator.Crashes.Load() == 0 {
+			f.t.Error("the operator has never crashed")
+		}
+	})
 }

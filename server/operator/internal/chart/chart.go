@@ -102,7 +102,7 @@ func (e Environment) Render(ctx context.Context, reader client.Reader, cluster *
 	} else if err != nil {
 		return nil, RejectedError{err}
 	}
-	if err := release.parse(files); err != nil {
+	if err := release.parse(files, cluster.Namespace); err != nil {
 		return nil, RejectedError{fmt.Errorf("the values produce an invalid manifest: %w", err)}
 	}
 	return release, nil

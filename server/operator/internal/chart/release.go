@@ -52,7 +52,7 @@ func (r *Release) Connection(replicas int32) *v1alpha1.Connection {
 	return &connection
 }
 
-func (r *Release) parse(files map[string]string) error {
+func (r *Release) parse(files map[string]string, namespace string) error {
 	var servers *unstructured.Unstructured
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		decoder := yaml.NewYAMLToJSONDecoder(strings.NewReader(files[name]))
@@ -63,9 +63,14 @@ func (r *Release) parse(files map[string]string) error {
 			} else if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
-			if object != nil && object.GetKind() == "StatefulSet" {
+			switch {
+			case object == nil:
+			case object.GetNamespace() != namespace:
+				// The author of the values has no rights there, but the operator has.
+				return fmt.Errorf("the %s %s is not in the namespace %s", object.GetKind(), object.GetName(), namespace)
+			case object.GetKind() == "StatefulSet":
 				servers = object
-			} else if object != nil {
+			default:
 				r.add(object)
 			}
 		}

@@ -57,10 +57,8 @@ func (p *pass) accept(ctx context.Context) error {
 	}
 	status.Applied.Values = *p.cluster.Spec.Values.DeepCopy()
 	p.want = release
-	if err := p.recordObjects(ctx); err != nil || release.ConfigCheck == nil {
-		return err
-	}
-	return p.delete(ctx, release.ConfigCheck)
+	// The finished Job is deleted with the other objects that the release does not have.
+	return p.recordObjects(ctx, references(release.ConfigCheck)...)
 }
 
 func (p *pass) checkName(_ context.Context, release *chart.Release) error {

@@ -26,19 +26,6 @@ func (p *pass) preventBootstrap(ctx context.Context) error {
 	return nil
 }
 
-// restartUnbootstrapped restarts servers that are waiting for another number of peers than they will get.
-func (p *pass) restartUnbootstrapped(ctx context.Context, replicas int32) error {
-	if p.view.bootstrapped || p.want.Stopped || replicas == p.view.replicas {
-		return nil
-	}
-	for _, pod := range p.view.pods {
-		if err := p.delete(ctx, pod); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // recover carries out a step of a disaster recovery. The chart has checked that it follows the right one.
 func (p *pass) recover(ctx context.Context) error {
 	want, applied := p.want.RecoveryJob, p.cluster.Status.Applied

@@ -59,9 +59,6 @@ func (p *pass) applyRelease(ctx context.Context, replicas int32) error {
 			}
 		}
 		if object.GetKind() == "StatefulSet" {
-			if err := p.restartUnbootstrapped(ctx, replicas); err != nil {
-				return err
-			}
 			object.Object["spec"].(map[string]any)["replicas"] = int64(replicas)
 		}
 		if err := p.applyOwned(ctx, object, live); err != nil {
@@ -107,6 +104,7 @@ func (p *pass) adopt(ctx context.Context, live *unstructured.Unstructured) error
 		}
 	}
 	live.SetManagedFields(entries)
+	p.own(live)
 	p.event("Adopting", "taking over the %s %s", live.GetKind(), live.GetName())
 	return p.Client.Patch(ctx, live, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
@@ -137,9 +135,9 @@ func (p *pass) apply(ctx context.Context, object *unstructured.Unstructured, opt
 
 // own makes Kubernetes delete an object together with the resource.
 func (p *pass) own(object client.Object) {
-	object.SetOwnerReferences([]metav1.OwnerReference{{
+	object.SetOwnerReferences(append(object.GetOwnerReferences(), metav1.OwnerReference{
 		APIVersion: v1alpha1.GroupVersion.String(), Kind: "HoldfastCluster", Name: p.cluster.Name, UID: p.cluster.UID, Controller: new(true),
-	}})
+	}))
 }
 
 // delete deletes an object and its dependents, unless another has taken its name since it was read.
@@ -164,20 +162,25 @@ func (p *pass) noteRollout(deployment *unstructured.Unstructured) {
 	}
 }
 
-// references lists the objects of the release that the resource owns.
-func (p *pass) references() (references []v1alpha1.ObjectReference) {
-	for _, object := range append(slices.Clone(p.want.Objects), p.want.RecoveryJob) {
+// references identifies objects, and skips those that are nil.
+func references(objects ...*unstructured.Unstructured) (all []v1alpha1.ObjectReference) {
+	for _, object := range objects {
 		if object != nil {
-			references = append(references, v1alpha1.ObjectReference{APIVersion: object.GetAPIVersion(), Kind: object.GetKind(), Name: object.GetName()})
+			all = append(all, v1alpha1.ObjectReference{APIVersion: object.GetAPIVersion(), Kind: object.GetKind(), Name: object.GetName()})
 		}
 	}
-	return references
+	return all
+}
+
+// owned lists the objects of the release that the resource owns.
+func (p *pass) owned() []v1alpha1.ObjectReference {
+	return append(references(p.want.Objects...), references(p.want.RecoveryJob)...)
 }
 
 // recordObjects saves the names of the release's objects before they are created, so that none is forgotten in a crash.
-func (p *pass) recordObjects(ctx context.Context) error {
+func (p *pass) recordObjects(ctx context.Context, others ...v1alpha1.ObjectReference) error {
 	applied := p.cluster.Status.Applied
-	for _, reference := range p.references() {
+	for _, reference := range append(p.owned(), others...) {
 		if !slices.Contains(applied.Objects, reference) {
 			applied.Objects = append(applied.Objects, reference)
 		}
@@ -186,14 +189,14 @@ func (p *pass) recordObjects(ctx context.Context) error {
 }
 
 func (p *pass) prune(ctx context.Context) error {
-	current := p.references()
+	current := p.owned()
 	for _, reference := range p.cluster.Status.Applied.Objects {
 		if slices.Contains(current, reference) {
 			continue
 		}
 		object := &unstructured.Unstructured{Object: map[string]any{"apiVersion": reference.APIVersion, "kind": reference.Kind}}
 		err := p.Client.Get(ctx, p.key(reference.Name), object)
-		if err == nil && metav1.IsControlledBy(object, p.cluster) {
+		if err == nil && object.GetDeletionTimestamp() == nil && metav1.IsControlledBy(object, p.cluster) {
 			err = p.delete(ctx, object)
 		}
 		if client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {

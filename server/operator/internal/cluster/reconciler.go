@@ -158,7 +158,9 @@ func (p *pass) converge(ctx context.Context) error {
 	if p.want.Stopped {
 		return p.recover(ctx)
 	}
-	if before != next {
+	if before == 0 {
+		return working("Starting", "waiting for %d servers", next)
+	} else if before != next {
 		p.event("Scaling", "changed the number of servers from %d to %d", before, next)
 		return working("Scaling", "waiting for %d servers", next)
 	}

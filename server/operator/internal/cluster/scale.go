@@ -21,6 +21,9 @@ const (
 func (p *pass) nextReplicas() int32 {
 	v, target := &p.view, *p.want.Servers.Spec.Replicas
 	switch {
+	case !v.bootstrapped && v.set != nil && v.replicas != target && len(v.pods) > 0:
+		// The servers are waiting for the number of peers that they were started with.
+		return 0
 	case p.want.Stopped || v.replicas == 0 || !v.bootstrapped:
 		return target
 	case v.replicas < target && !v.status.GetHealthy() && !v.anyPodReady():

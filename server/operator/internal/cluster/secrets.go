@@ -67,9 +67,12 @@ func (p *pass) maintainSecrets(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if spec.IsCA && secret.Data == nil && p.admin != nil && p.cluster.Status.Connection.TLSSecret == p.want.Connection(0).TLSSecret {
-			return stalled("CertificateFailed", "the Secret %s is missing, and clients would not trust a new CA: restore it, or delete %s too",
-				secret.Name, p.cluster.Status.Connection.TLSSecret)
+		if spec.IsCA && secret.Data == nil {
+			if nodes, err := p.ownSecret(ctx, p.want.Connection(0).TLSSecret); err != nil {
+				return err
+			} else if nodes.Data != nil {
+				return stalled("CertificateFailed", "the Secret %s is missing, and clients would not trust a new CA: restore it, or delete %s too", secret.Name, nodes.Name)
+			}
 		}
 		data, err := issuer.Renew(spec, secret.Data, ca, time.Now())
 		if err != nil {

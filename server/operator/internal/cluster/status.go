@@ -99,6 +99,7 @@ func (p *pass) reportMembers() {
 		})
 		status.AvailableVoters = fmt.Sprintf("%d/%d", reachable, len(status.Voters))
 	}
+	slices.SortFunc(status.Voters, func(a, b v1alpha1.Voter) int { return strings.Compare(a.NodeID, b.NodeID) })
 }
 
 func (p *pass) reportReady() {

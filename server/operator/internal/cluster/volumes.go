@@ -85,8 +85,8 @@ func (p *pass) growVolumes(ctx context.Context) error {
 	return waiting
 }
 
-// replaceLostVolume deletes the claim and the pod of a server whose volume is lost. The server returns with an
-// empty volume and joins as a new member, and the autopilot removes the old one (HF-26.7).
+// replaceLostVolume deletes the claim and the pod of a server whose volume is lost or whose claim has been deleted.
+// The server returns with an empty volume and joins as a new member, and the autopilot removes the old one (HF-26.7).
 func (p *pass) replaceLostVolume(ctx context.Context) error {
 	claims, err := p.claims(ctx)
 	if err != nil || p.view.changed {
@@ -95,12 +95,15 @@ func (p *pass) replaceLostVolume(ctx context.Context) error {
 	for ordinal, claim := range claims {
 		name := p.view.podName(int32(ordinal))
 		pod := p.view.pods[name]
-		if claim == nil || claim.DeletionTimestamp != nil && (pod == nil || pod.DeletionTimestamp != nil) {
-			continue
+		// The StatefulSet creates a new claim only together with a new pod.
+		deleted := claim == nil || claim.DeletionTimestamp != nil
+		lost := deleted && pod != nil && pod.DeletionTimestamp == nil
+		if !deleted {
+			if lost, err = p.isLost(ctx, claim, pod); err != nil {
+				return err
+			}
 		}
-		if lost, err := p.isLost(ctx, claim, pod); err != nil {
-			return err
-		} else if !lost {
+		if !lost {
 			continue
 		}
 		if !p.view.canSpare(name) {
@@ -110,10 +113,10 @@ func (p *pass) replaceLostVolume(ctx context.Context) error {
 			continue
 		}
 		p.event("ReplacingVolume", "replacing the volume of %s", name)
-		if err := p.delete(ctx, claim); err != nil {
-			return err
+		if !deleted {
+			err = p.delete(ctx, claim)
 		}
-		if pod != nil {
+		if err == nil && pod != nil {
 			err = p.delete(ctx, pod)
 		}
 		return orTask(err, working("ReplacingVolume", "replacing the volume of %s", name))
@@ -121,10 +124,10 @@ func (p *pass) replaceLostVolume(ctx context.Context) error {
 	return nil
 }
 
-// isLost reports whether a claim or its volume has been deleted, or the volume is on a machine that has left
-// Kubernetes. A volume that belongs to a zone is not lost, because the zone can get another machine.
+// isLost reports whether a claim's volume has been deleted, or is on a machine that has left Kubernetes.
+// A volume that belongs to a zone is not lost, because the zone can get another machine.
 func (p *pass) isLost(ctx context.Context, claim *corev1.PersistentVolumeClaim, pod *corev1.Pod) (bool, error) {
-	if claim.DeletionTimestamp != nil || claim.Status.Phase == corev1.ClaimLost {
+	if claim.Status.Phase == corev1.ClaimLost {
 		return true, nil
 	}
 	if pod == nil || pod.Spec.NodeName != "" || claim.Spec.VolumeName == "" || !p.overdue(pod.CreationTimestamp.Time) {

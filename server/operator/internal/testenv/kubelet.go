@@ -40,7 +40,8 @@ const (
 // Stop records the deletion of a pod that was not a Job's.
 type Stop struct {
 	Pod string
-	// Ready names the other pods of the namespace that were ready at that time.
+	// Ready names the other pods of the namespace whose process was running and had become ready. Unlike
+	// their status, this does not change with an election on an overloaded machine.
 	Ready []string
 }
 

@@ -19,7 +19,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-const restartDelay = time.Second
+const (
+	restartDelay = time.Second
+	// unreadyDelay is the time for which the chart's readiness probe must fail.
+	unreadyDelay = 6 * time.Second
+)
 
 // sandbox runs one pod. It skips the preStop hook and the liveness probe.
 type sandbox struct {
@@ -30,6 +34,7 @@ type sandbox struct {
 	process   *exec.Cmd     // nil unless the container is running
 	exited    chan struct{} // closed when the process has exited
 	container corev1.ContainerStatus
+	lastReady time.Time // zero until the process passes the probe
 	stopping  bool
 	probe     http.Client
 }
@@ -132,7 +137,7 @@ func (s *sandbox) startContainer(ctx context.Context) error {
 }
 
 func (s *sandbox) terminated(code int32, message string) {
-	s.process, s.exited = nil, nil
+	s.process, s.exited, s.lastReady = nil, nil, time.Time{}
 	s.container.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: code, Message: message, FinishedAt: metav1.Now().Rfc3339Copy()}}
 }
 
@@ -173,8 +178,11 @@ func (s *sandbox) isReady() bool {
 
 // report updates the pod's status.
 func (s *sandbox) report(ctx context.Context) error {
-	s.container.Ready = s.isReady()
-	s.setReady(s.key, s.container.Ready)
+	if s.isReady() {
+		s.lastReady = time.Now()
+	}
+	s.container.Ready = time.Since(s.lastReady) < unreadyDelay
+	s.setReady(s.key, !s.lastReady.IsZero())
 	status := s.pod.Status.DeepCopy()
 	status.Phase, status.ContainerStatuses = corev1.PodRunning, []corev1.ContainerStatus{s.container}
 	switch state := s.container.State; {
