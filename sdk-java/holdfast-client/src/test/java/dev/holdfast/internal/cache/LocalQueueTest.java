@@ -15,6 +15,8 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -30,9 +32,11 @@ class LocalQueueTest extends CacheFixture {
     assertReason(reason, assertThrows(CompletionException.class, future::join).getCause());
   }
 
+  /** Starts a thread, and returns once it waits for its acquire, as opposed to one of the client's mutexes. */
   private static Thread startWaiting(Runnable task) {
     Thread thread = Thread.ofPlatform().daemon().start(task);
-    eventually("the thread waits", () -> thread.getState() == Thread.State.WAITING);
+    eventually("the thread waits", () -> LockSupport.getBlocker(thread) instanceof Object blocker
+        && blocker.getClass().getEnclosingClass() != ReentrantLock.class);
     return thread;
   }
 
