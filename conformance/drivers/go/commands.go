@@ -21,7 +21,7 @@ func (d *driver) execute(ctx context.Context, c *pb.Command) *pb.Result {
 	switch a := c.GetAction().(type) {
 	case *pb.Command_Hello:
 		return &pb.Result{Driver: &pb.Driver{Sdk: "go", Version: "dev", Flavors: []string{"sync"},
-			Features: []string{"deadline", "election", "pool", "group", "under", "explain", "run", "fence", "tls", "auth",
+			Features: []string{"deadline", "election", "pool", "group", "under", "cached", "explain", "run", "fence", "tls", "auth",
 				"context", "context-cause", "abandon", "withdraw"}}}
 	case *pb.Command_Open:
 		return d.open(a.Open)
