@@ -217,6 +217,7 @@ def holder_from_proto(msg: lock_pb.Holder) -> HolderInfo:
         duration_from_proto(msg.age),
         tuple(msg.parent_grant_ids),
         msg.principal,
+        msg.grant is not None and msg.grant.cached,
     )
 
 
@@ -293,6 +294,7 @@ def event_from_proto(e: lock_pb.WatchLocksResponse) -> LockEvent:
         stamp_from_proto(e.stamp),
         e.cursor,
         tuple(e.parent_grant_ids),
+        e.cached,
     )
 
 

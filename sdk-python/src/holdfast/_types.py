@@ -159,6 +159,8 @@ class HolderInfo:
     """IDs of the grants in which this grant is nested, in ascending order (HF-5.4)."""
     principal: str
     """The principal that owns the session; empty if authentication is disabled."""
+    cached: bool = False
+    """Whether the grant is marked as cached, so that its holder may not be using it (HF-32.7)."""
 
 
 @dataclass(frozen=True)
@@ -257,6 +259,8 @@ class LockEvent:
     """Pass this to `watch` to resume after this event."""
     parent_grant_ids: tuple[int, ...]
     """For `GRANTED`: IDs of the grants in which the grant is nested (HF-5.4)."""
+    cached: bool = False
+    """Whether the grant was cached, so that it may cover many uses and idle time (HF-32.7)."""
 
 
 @dataclass(frozen=True)

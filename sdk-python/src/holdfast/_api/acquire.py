@@ -23,11 +23,13 @@ from .._names import reject_default_text
 from .._protoconv import lost_reason_from_name
 from .._runtime.engine import BlockingWait, Latch, WaitStrategy
 from .._session.borrowed import BorrowedHold
+from .._session.cache import Step
 from .._session.requests import MIN_WAIT, acquire_op
 from .._session.session import Session, session_of
 from .._session.state import HandleState, HandleTracker, Op, OwnerState
 from .._transport.retry import backoff
 from .._types import Claim, DeadlockAction, label
+from .cached import prepare_listing, use_cache
 from .core import Core
 from .declaration import current_declaration
 from .exit import stop_if_exiting
@@ -36,11 +38,13 @@ from .options import Options
 from .ownership import (
     earlier_handles,
     ensure_not_lost,
+    holds_of,
     listed_grants,
     remember,
     resolve_owner,
     without_conflicts,
 )
+from .recall import RecallRetry
 from .run import current_run
 from .scope import Owner, current_caller
 
@@ -147,6 +151,7 @@ async def _acquire(
 ) -> None:
     if opts.cancel is not None and opts.cancel.cancelled:
         raise error(Reason.CANCELLED, label(claims))
+    state.ticket = None  # It belonged to a session that has ended.
     owner_state = core.owner(owner._identity, None)
     if owner_state is not None and opts.lease is None and owner_state.reenter(claims, state):
         return
@@ -162,19 +167,31 @@ async def _acquire(
             f"holdfast: the acquire of {label(claims)} would deadlock, because a signal handler or "
             "finalizer has interrupted the client; acquire it on another thread"
         )
+    step = Step.SEND_ORDINARY
+    if opts.cached:
+        earlier = _earlier(core, claims, opts)
+        step, opts = await use_cache(core, strategy, session, claims, opts, state, owner, earlier)
+        if step is Step.HIT:
+            core.telemetry.hit()
+            return
     if session.transport.throttle.busy():
         await _await_pause(core, strategy, session, label(claims), opts.latch, deadline)
         if opts.limit is not None and opts.limit > 0:
             opts = replace(opts, wait=max(deadline - time.monotonic(), MIN_WAIT))
-    retries = 0
+    retries, recall, cached = 0, RecallRetry(), step is Step.SEND_CACHED
     while True:
-        op = state.op = _request(core, claims, opts, state, owner, owner_state)
+        earlier = [] if cached else _earlier(core, claims, opts)
+        if listed := (*owner._ancestors, *earlier):
+            await prepare_listing(strategy, session, listed, opts, response_timeout(core, opts))
+        op = state.op = _request(claims, opts, state, owner, owner_state, earlier, cached)
         op.trace, op.blocking = state.trace, isinstance(strategy, BlockingWait)
         if opts.limit is None and strategy.blocks_loop_of(threading.get_ident()):
             op.queued = Latch()
         with session.lock:  # A close either sees the operation, or is seen here.
             op.nested = _admit(core, owner, owner_state)
             session.batcher.submit(op, direct=True)
+            if state.ticket is not None and not cached:
+                state.ticket.leave()  # Only now, so that local waiters reach the server in order.
         await session.direct.finish(op, strategy)
         if op.queued is not None:
             await strategy.wait(op.done, op.queued, opts.latch)
@@ -193,6 +210,9 @@ async def _acquire(
             continue
         if reached_wait_limit(op.error) and opts.limit is None:
             continue  # Only the server's max wait has passed.
+        if op.recalling and (repeat := await recall.back_off(strategy, op, opts)) is not None:
+            opts = repeat
+            continue
         if op.error is not None and op.error.reason is Reason.SELF_DEADLOCK:
             raise error(
                 Reason.SELF_DEADLOCK,
@@ -281,24 +301,29 @@ def _admit(core: Core, owner: Owner, owner_state: OwnerState | None) -> bool:
     return nested
 
 
+def _earlier(core: Core, claims: tuple[Claim, ...], opts: Options) -> list[HandleState]:
+    """Return the handles outside a block that an acquire lists as enclosing."""
+    if opts.background:
+        return []
+    run = current_run(core)
+    handles = [*(run.earlier_handles() if run else ()), *earlier_handles(core)]
+    return without_conflicts(handles, claims)
+
+
 def _request(
-    core: Core,
     claims: tuple[Claim, ...],
     opts: Options,
     state: HandleState,
     owner: Owner,
     owner_state: OwnerState,
+    earlier: list[HandleState],
+    cached: bool,
 ) -> Op:
-    earlier: list[HandleState] = []
-    if not opts.background:
-        run = current_run(core)
-        earlier = [*(run.earlier_handles() if run else ()), *earlier_handles(core)]
-    listed = listed_grants(
-        owner._ancestors, without_conflicts(earlier, claims), owner_state, claims
-    )
-    entered = {parent.hold for parent in owner._parents if parent.active}
+    with owner_state.session.lock:  # A use that ends no longer refers to its grant.
+        listed = listed_grants(owner._ancestors, earlier, owner_state, claims)
+        entered = set(holds_of(owner._parents))
     parents = [hold for hold in listed if hold in entered]
     enclosing = [hold for hold in listed if hold not in entered]
-    op = acquire_op(owner_state, claims, opts, state, parents, enclosing)
+    op = acquire_op(owner_state, claims, opts, state, parents, enclosing, cached=cached)
     op.created_at = op.unchecked_since = owner_state.session.clock()
     return op

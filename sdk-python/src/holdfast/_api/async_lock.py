@@ -14,6 +14,7 @@ from .abandoned import call_site
 from .acquire import acquire
 from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
 from .blocks import OpenBlocks
+from .cached import HIT_OWNER
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
 
@@ -135,7 +136,12 @@ class AsyncHandle(AsyncHandleSignals):
         exc: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        await self._exit(_strategy, failed=exc is not None)
+        try:
+            if not self._exit_to_cache():
+                await self._exit(_strategy, failed=exc is not None)
+        except BaseException:
+            self._state.dispose()  # An interrupt may have kept `_exit` from starting.
+            raise
 
 
 class CancelOnLoss:
@@ -208,6 +214,8 @@ class AsyncAcquirable(LockBase):
     async def _acquire(self, opts: Options, state: HandleState | None = None) -> AsyncHandle:
         state = state or HandleState()
         try:
+            if opts.cached and self._hit(opts, state):
+                return AsyncHandle(self._core, state, HIT_OWNER, self._created_at)
             owner = await acquire(self._core, _strategy, self._claims, opts, state)
             return AsyncHandle(self._core, state, owner, call_site() or self._created_at)
         except BaseException:

@@ -15,8 +15,9 @@ from .._transport.credentials import TLSFiles
 from .._transport.token_sources import FilePath, TokenCallback
 from .._types import Claim, DeadlockAction, Mode, ReleaseRequest, label, slots_of
 from .abandoned import watch
+from .cached import cache_key, take_idle
 from .core import Core
-from .handle import check, ensure_held, enter, leave
+from .handle import check, end_use, ensure_held, enter, leave
 from .options import Cancel, Config, Options, Seconds, in_seconds
 from .ownership import forget
 from .scope import Owner, open_block, prune_blocks
@@ -161,6 +162,12 @@ class LockBase:
 
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
         self._core, self._claims, self._defaults = core, claims, defaults
+        self._cache_key = cache_key(claims, defaults)
+
+    def _hit(self, opts: Options, state: HandleState) -> bool:
+        """Try to reuse an idle grant, without the cost of a coroutine."""
+        key = self._cache_key if opts is self._defaults else cache_key(self._claims, opts)
+        return key is not None and take_idle(self._core, key, opts, state)
 
     @property
     def claims(self) -> tuple[Claim, ...]:
@@ -245,8 +252,16 @@ class HandleBase:
 
     @property
     def owner(self) -> Owner:
-        """The handle's owner. Acquires that pass it as `owner` share all its locks (HF-11.5)."""
-        return self._owner
+        """The handle's owner. Acquires that pass it as `owner` share all its locks (HF-11.5).
+
+        For a cached lock it is a new owner that enters the handle as a parent (HF-32.11).
+        """
+        if not self._state.is_use:
+            return self._owner
+        stand_in = Owner()
+        stand_in._parents = (*self._owner._parents, self._state)
+        shared: Owner = vars(self).setdefault("_stand_in", stand_in)  # This is atomic.
+        return shared
 
     @property
     def name(self) -> str:
@@ -413,6 +428,13 @@ class HandleBase:
         except BaseException:  # `__exit__` will not be called.
             self._state.dispose()
             raise
+
+    def _exit_to_cache(self) -> bool:
+        """End the block of a use without the cost of a coroutine, if that needs no request."""
+        if not end_use(self._core, self._state):
+            return False
+        prune_blocks()
+        return True
 
     async def _exit(self, strategy: WaitStrategy, *, failed: bool) -> None:
         try:

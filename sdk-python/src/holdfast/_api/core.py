@@ -21,6 +21,7 @@ from .._runtime.engine import (
     in_engine,
 )
 from .._runtime.threads import host_forks_unsafely, host_has_forked, native_rlock
+from .._session.cache import GrantCache
 from .._session.session import Session
 from .._session.slow_waits import forget_sessions
 from .._session.state import HandleState, Op, OwnerState
@@ -91,6 +92,7 @@ class Core:
         self._router: Router | None = None
         self._session_attempt: SessionAttempt | None = None
         self.sessions: weakref.WeakSet[Session] = weakref.WeakSet()
+        self.cache: GrantCache | None = None  # the session's, while hits need no telemetry
         self._owners: weakref.WeakKeyDictionary[Identity, OwnerState] = weakref.WeakKeyDictionary()
         # Handles that are outside a block, by the thread or task that acquired them.
         self.plain_handles: _HandlesByRunner = weakref.WeakKeyDictionary()

@@ -94,6 +94,7 @@ def _working_threads() -> list[threading.Thread]:
 def _settle(session: Session) -> Latch:
     """Start to cancel the acquires, so that an unused grant leaves no minimum hold (HF-11.26)."""
     with session.lock:
+        session.cache.close()  # Idle grants are released even if the session must stay.
         for op in session.batcher.outstanding():
             if op.kind is OpKind.ACQUIRE:
                 session.batcher.abandon(op)

@@ -13,15 +13,18 @@ from .._errors import (
 from .._names import overlap
 from .._protoconv import mode_to_proto
 from .._runtime.engine import Latch, WaitStrategy
+from .._session.cached_hold import CachedHold
 from .._session.downgrade import is_downgrade, is_upgrade
 from .._session.outcome import add_blockers
 from .._session.requests import convert_op, renew_op
 from .._session.session import Session, session_of
 from .._session.state import HandleState, Op
 from .._types import Mode
+from .cached import prepare_listing, retire
 from .core import Core
 from .options import Options
 from .ownership import earlier_handles, enclosing_handles, forget, listed_grants
+from .recall import RecallRetry
 
 MIN_RELEASE_TIMEOUT = 5.0  # seconds
 
@@ -80,7 +83,7 @@ def ensure_held(core: Core, state: HandleState) -> None:
 async def release(core: Core, strategy: WaitStrategy, state: HandleState) -> None:
     """Release a handle. The grant ends with the last handle that shares it."""
     try:
-        if begin_release(core, state, awaited=True):
+        if not end_use(core, state) and begin_release(core, state, awaited=True):
             async with core.in_use(strategy):
                 await end_release(core, strategy, state)
     except BaseException:
@@ -105,6 +108,19 @@ def begin_release(core: Core, state: HandleState, *, awaited: bool = False) -> b
     if state.run is not None:
         state.run.forget(state)
     core.telemetry.released(state)
+    return True
+
+
+def end_use(core: Core, state: HandleState) -> bool:
+    """Release a use if its grant stays cached, which shows that it is valid. This is a shortcut."""
+    hold = state.granted
+    if not isinstance(hold, CachedHold) or state.span is not None or state.run is not None:
+        return False
+    core.check_fork()
+    with hold.session.lock:
+        if state.released or hold.lost is not None or not hold.keep(state):
+            return False
+    forget(core, state)
     return True
 
 
@@ -137,6 +153,8 @@ async def renew(
 
     `metadata` replaces that of the grant (HF-5.7).
     """
+    core.check_fork()
+    retire(state)
     ensure_held(core, state)
     hold, session = state.hold, session_of(state.hold)
     with session.lock:
@@ -164,14 +182,18 @@ async def convert(
     drop: bool = False,
 ) -> None:
     """Change the mode of one claim, or drop the claim."""
-    while True:
-        try:
-            await _convert(core, strategy, state, name, mode, opts, drop)
-            return
-        except HoldfastError as e:
-            if not reached_wait_limit(e) or opts.limit is not None:
-                raise
-            # Only the server's max wait has passed, so queue again.
+    core.check_fork()
+    retire(state)
+    if state.inner or (state.is_use and len(state.hold.handles) > 1):
+        ensure_held(core, state)  # The other uses rely on the grant as it is (HF-32.14).
+        return
+    recall = RecallRetry()
+    while (op := await _convert(core, strategy, state, name, mode, opts, drop)) and op.error:
+        if reached_wait_limit(op.error) and opts.limit is None:
+            continue  # Only the server's max wait has passed, so queue again.
+        if not op.recalling or (repeat := await recall.back_off(strategy, op, opts)) is None:
+            raise copy_error(op.error)
+        opts = repeat
 
 
 async def _convert(
@@ -182,19 +204,22 @@ async def _convert(
     mode: Mode,
     opts: Options,
     drop: bool,
-) -> None:
+) -> Op | None:
+    """Make one attempt. Returns the operation, which may have failed, or None if none is needed."""
     ensure_held(core, state)
     hold, session = state.hold, session_of(state.hold)
     ticket = Latch()
     earlier = [s for s in earlier_handles(core) if not overlap(s.hold.claims, hold.claims)]
-    scopes = listed_grants(enclosing_handles(core), earlier, hold.owner, hold.claims)
+    around, timeout = enclosing_handles(core), response_timeout(core, opts)
+    await prepare_listing(strategy, session, (*around, *earlier), opts, timeout)
+    scopes = listed_grants(around, earlier, hold.owner, hold.claims)
     op = convert_op(hold, name, mode, opts, ticket, drop=drop, parents=scopes)
     op.trace = state.trace
     leaving_six = False
     try:
         with session.lock:
             hold.enqueue_conversion(ticket)
-        woken = await strategy.wait(ticket, opts.latch, timeout=response_timeout(core, opts))
+        woken = await strategy.wait(ticket, opts.latch, timeout=timeout)
         ensure_held(core, state)
         if not ticket.is_set():
             raise error(
@@ -213,7 +238,7 @@ async def _convert(
             if len(hold.handles) > 1 and hold.has_name(name):
                 if not is_upgrade(op):
                     hold.dequeue_conversion(ticket)
-                    return
+                    return None
             elif is_downgrade(op):
                 session.downgrades.start(op)
             session.batcher.submit(op)
@@ -237,8 +262,7 @@ async def _convert(
         raise
     if op.error is None or hold.lost is not None:
         ensure_held(core, state)
-    if op.error is not None:
-        raise copy_error(op.error)
+    return op
 
 
 async def convert_all(

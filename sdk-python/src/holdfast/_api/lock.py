@@ -20,6 +20,7 @@ from .abandoned import call_site
 from .acquire import acquire
 from .base import AcquireOptions, ConvertOptions, HandleBase, LockBase, Modes, SignalBase
 from .blocks import OpenBlocks
+from .cached import HIT_OWNER
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
 from .scope import current_caller
@@ -151,7 +152,8 @@ class Handle(HandleSignals):
         traceback: TracebackType | None,
     ) -> None:
         try:
-            run_blocking(self._exit(_strategy, failed=exc is not None))
+            if not self._exit_to_cache():
+                run_blocking(self._exit(_strategy, failed=exc is not None))
         except BaseException:
             self._state.dispose()  # An interrupt may have kept `_exit` from starting.
             raise
@@ -191,6 +193,8 @@ class Acquirable(LockBase):
     def _acquire(self, opts: Options, state: HandleState | None = None) -> Handle:
         state = state or HandleState()
         try:
+            if opts.cached and self._hit(opts, state):
+                return self._granted(Handle(self._core, state, HIT_OWNER))
             owner = run_blocking(acquire(self._core, _strategy, self._claims, opts, state))
             return self._granted(Handle(self._core, state, owner, call_site()))
         except BaseException:
@@ -335,7 +339,7 @@ class RLock(Lock):
         """Return the caller's unreleased handles, oldest first."""
         handles = self._outside_blocks(current_caller().runner())
         handles += [entry.value for entry in self._blocks.own() if not entry.value.released]
-        return sorted(handles, key=lambda handle: handle.grant_id)
+        return sorted(handles, key=lambda handle: (handle.grant_id, handle._state.inner))
 
     # The standard library, in particular threading.Condition, calls these on an RLock.
 

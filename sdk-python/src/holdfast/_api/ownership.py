@@ -20,7 +20,7 @@ from .._session.state import HandleState, Hold, OwnerState
 from .._types import Claim
 from .core import Core
 from .options import Options
-from .scope import Held, Owner, current_caller, open_blocks
+from .scope import Caller, Held, Owner, current_caller, open_blocks
 
 MAX_LISTED = 256  # parents and enclosing grants together
 
@@ -55,6 +55,12 @@ def forget(core: Core, state: HandleState) -> None:
     if state.recorded_in is not None:
         with core.lock:
             state.recorded_in.pop(state, None)
+
+
+def may_have_earlier_handles(core: Core, caller: Caller) -> bool:
+    """Report whether `earlier_handles` could return any. Only the caller adds some, so it needs no lock."""
+    runner = caller.runner()
+    return bool(core.plain_handles.get(runner) or core.reentrant_handles.get(runner))
 
 
 def earlier_handles(core: Core) -> list[HandleState]:
@@ -138,6 +144,16 @@ def _active(states: Iterable[HandleState]) -> list[HandleState]:
     return [state for state in dict.fromkeys(states) if state.active]
 
 
+def holds_of(states: Iterable[HandleState]) -> list[Hold]:
+    """Return the grants of the held handles, and the registrations of inner uses (HF-32.14)."""
+    holds = []
+    for state in _active(states):
+        holds.append(state.hold)
+        if state.registration is not None and state.registration.hold is not None:
+            holds.append(state.registration.hold)
+    return holds
+
+
 def without_conflicts(
     states: Iterable[HandleState], claims: tuple[Claim, ...]
 ) -> list[HandleState]:
@@ -156,12 +172,11 @@ def listed_grants(
     session = owner_state.session
 
     def grants(states: Iterable[HandleState]) -> list[Hold]:
-        holds = [s.granted for s in _active(states)]
+        holds = holds_of(states)
         return [
             h
             for h in reversed(holds)
-            if (h and h.session is session and h.owner is not owner_state)
-            or isinstance(h, BorrowedHold)
+            if (h.session is session and h.owner is not owner_state) or isinstance(h, BorrowedHold)
         ]
 
     with session.lock:

@@ -77,6 +77,7 @@ async def open_session(
         margin=config.safety_margin,
         on_loss=telemetry.lost,
     )
+    session.cache.on_recall = telemetry.recalled
     sessions.add(session)
     home.on_epoch = session.check_epoch
     release_at_exit(session)

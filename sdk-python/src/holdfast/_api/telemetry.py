@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import HoldfastError
 from .._runtime.threads import native_lock
-from .._session.state import TraceContext
+from .._session.tracing import TraceContext
 from .._types import Claim, label
 from .scope import Caller, current_caller
 
@@ -22,6 +22,7 @@ except ImportError:
 
 INSTRUMENTATION = "holdfast"
 MAX_TRACESTATE_BYTES = 512  # the server's limit
+_API_MODULES = ("opentelemetry.trace", "opentelemetry.metrics")
 
 
 def _trace_context(span: trace.Span) -> TraceContext | None:
@@ -46,6 +47,12 @@ class Instruments:
         )
         self.losses = meter.create_counter(
             "holdfast.client.losses", description="Locks lost while they were held, by reason"
+        )
+        self.hits = meter.create_counter(
+            "holdfast.client.cache.hits", description="Acquires that reused a cached grant"
+        )
+        self.recalls = meter.create_counter(
+            "holdfast.client.cache.recalls", description="Cached grants that were recalled"
         )
         self.wait = meter.create_histogram(
             "holdfast.client.acquire.duration",
@@ -72,6 +79,7 @@ class Telemetry:
         self, tracer_provider: Any = None, meter_provider: Any = None, *, lock_names: bool = True
     ) -> None:
         self._lock_names = lock_names
+        self._has_provider = tracer_provider is not None or meter_provider is not None
         self._enabled = trace is not None and metrics is not None
         if not self._enabled:
             return
@@ -79,6 +87,21 @@ class Telemetry:
         self._instruments = (
             _global_instruments() if meter_provider is None else Instruments(meter_provider)
         )
+
+    def is_recording(self) -> bool:
+        """Report whether there is a provider besides the no-op ones of the API package."""
+        if not self._enabled or self._has_provider:
+            return self._enabled
+        providers = (trace.get_tracer_provider(), metrics.get_meter_provider())
+        return not all(type(p).__module__.startswith(_API_MODULES) for p in providers)
+
+    def hit(self) -> None:
+        if self._enabled:
+            self._instruments.hits.add(1)
+
+    def recalled(self) -> None:
+        if self._enabled:
+            self._instruments.recalls.add(1)
 
     def acquire(self, claims: tuple[Claim, ...], state: HandleState) -> AcquireSpan | None:
         """Start the span of an acquire."""

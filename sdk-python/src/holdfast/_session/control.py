@@ -21,9 +21,7 @@ class SessionControl(SessionContext, Protocol):
 
     transport: Transport
     namespace: str
-    ttl: int
     rtt: int
-    renewed_at: int
     early_events: dict[int, session_pb.EventsResponse]
     awaiting_loss_event: weakref.WeakValueDictionary[int, Hold]
 

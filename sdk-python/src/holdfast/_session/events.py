@@ -25,6 +25,7 @@ from .._transport.call import CallPolicy
 from .._transport.endpoint import Stubs
 from .._transport.retry import retry_delay
 from .batch import Batcher
+from .cached_hold import CachedHold
 from .control import SessionControl
 from .outcome import OutcomeHandler
 from .requests import renew_op
@@ -196,6 +197,8 @@ class EventListener:
         """
         if not self.started or hold.granted_at >= self.start_index:
             return
+        if isinstance(hold, CachedHold) and not hold.confirmed:
+            return  # A renewal would clear its mark. It is released or confirmed within a second.
         if hold.lease_ms == 0:
             self._verify_by_renewal(hold)
             return

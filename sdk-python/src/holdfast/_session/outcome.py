@@ -3,7 +3,7 @@
 from typing import Any, Protocol
 
 from .._errors import HoldfastError, Reason, error, unsupported_error
-from .._gen.holdfast.v1.session_pb import SessionEventKind
+from .._gen.holdfast.v1.session_pb import EventsResponse, SessionEventKind
 from .._gen.holdfast.v1.types_pb import Grant, Outcome
 from .._protoconv import (
     blockers_from_proto,
@@ -98,6 +98,7 @@ class OutcomeHandler:
                 op.hold.mark_lost(lost_reason_from_proto(result.ended), "")
                 self._session.awaiting_loss_event[op.hold.id] = op.hold
             record_blockers(op, result)
+            op.recalling = getattr(result, "recalling", False)  # A cancel's response has none.
             self._session.batcher.finish(op, outcome_error(op, result))
 
     def _on_granted(self, op: Op, result: Any) -> None:
@@ -127,12 +128,19 @@ class OutcomeHandler:
         holds, state = self._session.holds, op.state
         known = holds.get(result.grant.id)
         index = result.stamp.index if result.stamp else 0
-        hold = known or Hold(op, self._session, op.owner, result.grant, index)
+        ticket = state.ticket if op.request.cached else None
+        if ticket is not None:
+            hold = ticket.new_hold(op, result.grant, index)
+        else:
+            hold = known or Hold(op, self._session, op.owner, result.grant, index)
         hold.reentered |= known is not None
         hold.update(result.grant, result.stamp)
         state.unused = known is None and result.grant.depth == 1
         # One statement, so that an interrupt cannot split it. From here, `dispose` releases the grant.
         holds[hold.id], op.hold, state.granted, hold.depth = hold, hold, hold, hold.depth + 1
+        hold.add(state)
+        if ticket is not None:  # An event can overtake the QUEUED response.
+            ticket.hand_over(op, queued=op.waiting or isinstance(result, EventsResponse))
         if known is None:
             op.owner.holds.add(hold)
             early = self._session.early_events.get(hold.id)
@@ -142,7 +150,6 @@ class OutcomeHandler:
                 hold.mark_lost(lost_reason_from_proto(early.ended), early.detail)
             elif int(result.ended) == 0:
                 self._session.listener.verify(hold)
-        hold.add(state)
         if int(result.ended) != 0:
             hold.mark_lost(lost_reason_from_proto(result.ended), _detail(result))
         for parent, token in op.parents:

@@ -46,6 +46,8 @@ def acquire_op(
     state: HandleState,
     parents: Sequence[Hold] = (),
     enclosing: Sequence[Hold] = (),
+    *,
+    cached: bool = False,
 ) -> Op:
     request = lock_pb.AcquireRequest(
         claims=claims_to_proto(claims),
@@ -54,6 +56,7 @@ def acquire_op(
         parents=[p.ref for p in parents],
         enclosing=[e.ref for e in enclosing],
         declaration=state.declaration,
+        cached=cached,
         **acquire_fields(opts),
     )
     tokens = tuple([(p, p.token) for p in parents])

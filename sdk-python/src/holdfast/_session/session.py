@@ -29,6 +29,7 @@ from .._transport.call import CallPolicy, Timing
 from .._transport.endpoint import Stubs
 from .._transport.transport import Transport
 from .batch import Batcher
+from .cache import GrantCache
 from .direct import DirectSender
 from .downgrade import DowngradeTracker
 from .events import EventListener
@@ -113,6 +114,7 @@ class Session:
 
         self._tasks: set[asyncio.Task[Any]] = set()
         self.batcher = Batcher(self)
+        self.cache = GrantCache(self)
         self.direct = DirectSender(self)
         self.downgrades = DowngradeTracker(self.batcher)
         self.outcomes = OutcomeHandler(self)
@@ -237,6 +239,7 @@ class Session:
                     break
                 first.mark_lost(LostReason.EXPIRED, "")  # Completes an interrupted call.
                 self.deadline_heap.discard(first)
+            next_check = min(next_check, self.cache.run_timers(now) or next_check)
             self.next_check = max(next_check, now + 10**6)
             return self.next_check - now
 
@@ -296,7 +299,7 @@ class Session:
             cause = error(
                 Reason.SESSION_EXPIRED, f"session {self.id} is lost: {reason.value}: {detail}"
             )
-            in_use = self.holds or any(op.waiting for op in self.batcher.outstanding())
+            in_use = any(self.handles()) or any(op.waiting for op in self.batcher.outstanding())
             self.end(cause, reason, detail)
         log = self._log.error if in_use else self._log.info
         self.engine.call_soon(log, "session %d is lost: %s: %s", self.id, reason.value, detail)
@@ -311,11 +314,12 @@ class Session:
 
     def end(self, cause: HoldfastError, reason: LostReason, detail: str) -> None:
         """End the session locally, without contacting the server."""
-        self.ended_with_locks |= bool(self.holds)
+        self.ended_with_locks |= any(self.handles())
         self.ended = cause
         for hold in list(self.holds.values()):
             hold.mark_lost(reason, detail)
         self.batcher.fail_all(cause)
+        self.cache.close()
         self.engine.call_soon(self._cancel_tasks)
         self.finished.set()
 
@@ -326,7 +330,9 @@ class Session:
             task.cancel()
 
     def notify_loss(self, hold: Hold) -> None:
-        """Notify telemetry and the handles of a lost hold."""
+        """Notify telemetry and the handles of a lost hold, unless it is an idle cached grant."""
+        if not hold.handles:
+            return
         if not self._unreported_losses:  # One wakeup serves all the holds of a session that ends.
             self.engine.call_soon(self._report_losses)
         self._unreported_losses.append(hold)
@@ -341,11 +347,12 @@ class Session:
 
     def handles(self) -> Iterator[HandleState]:
         """Iterate over the handles that are neither released nor lost. Requires `lock`."""
-        return (state for hold in self.holds.values() for state in hold.handles)
+        return (s for hold in self.holds.values() for s in hold.handles if not s.internal)
 
     def abort_waits(self, *, keep_nested: bool) -> None:
-        """Fail waiting acquires and conversions, because the client is closing (HF-11.9)."""
+        """Fail waiting acquires and conversions, and release idle grants, for a close (HF-11.9)."""
         with self.lock:
+            self.cache.close()
             for op in self.batcher.outstanding():
                 waits = op.kind is OpKind.ACQUIRE or (op.kind is OpKind.CONVERT and not keep_nested)
                 if waits and not op.abandoned and not (keep_nested and op.nested):
@@ -406,6 +413,7 @@ class Session:
         """Mark everything as lost in a forked child, without running the parent's callbacks."""
         self.lock = native_rlock()
         self.at_risk, self.finished = Latch(), Latch()
+        self.cache.discard()
         detail = "locks are not inherited by a forked child"
         if self.ended is None:
             self.ended = error(Reason.SESSION_EXPIRED, f"session {self.id} is lost: {detail}")
@@ -419,6 +427,6 @@ class Session:
         self.deadline_heap = DeadlineHeap()
 
 
-def session_of(member: Hold | OwnerState) -> Session:
-    """Return the session of a hold or owner, which know it only as a `SessionContext`."""
+def session_of(member: Hold | OwnerState | GrantCache) -> Session:
+    """Return the session of a hold, owner or cache, which know it only as a `SessionContext`."""
     return cast(Session, member.session)

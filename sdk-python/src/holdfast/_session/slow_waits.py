@@ -71,7 +71,7 @@ def _warn(session: _Session, slow: list[Op], holder: _Session, log: logging.Logg
         if not slow:
             return
     with holder.lock:
-        holds = [hold for hold in holder.holds.values() if not hold.warned]
+        holds = [hold for hold in holder.holds.values() if hold.handles and not hold.warned]
     for op, hold in _blocked(slow, holds):
         hold.warned = True
         session.engine.call_soon(

@@ -29,6 +29,7 @@ from .._runtime.engine import Engine, Latch
 from .._transport.command import Command
 from .._types import Claim, Mode
 from .hold_index import DeadlineHeap, NameIndex
+from .tracing import HandleSpan, TraceContext
 
 MAX_ID_BYTES = 32  # allowance for the IDs that are added when an operation is sent
 
@@ -48,6 +49,8 @@ class SessionContext(Protocol):
     engine: Engine
     clock: Clock
     ended: HoldfastError | None
+    ttl: int
+    renewed_at: int
     expires_ms: int
     next_check: int
     at_risk: Latch
@@ -72,27 +75,14 @@ class HandleTracker(Protocol):
     def forget(self, state: HandleState) -> None: ...
 
 
-@dataclass(frozen=True)
-class TraceContext:
-    """The W3C trace context of a sampled operation (HF-22.1)."""
+class CacheTicket(Protocol):
+    """An acquire's place in the cache. The members are documented in `Ticket`."""
 
-    parent: str
-    state: str
+    session: SessionContext
 
-    @property
-    def size(self) -> int:
-        """An upper bound of the encoded size in bytes."""
-        return 8 + len(self.parent) + len(self.state)
-
-
-class HandleSpan(Protocol):
-    """The tracing span of a handle."""
-
-    since: float
-
-    def enter(self) -> None: ...
     def leave(self) -> None: ...
-    def end(self, detail: str) -> None: ...
+    def new_hold(self, op: Op, grant: types_pb.Grant, index: int) -> Hold: ...
+    def hand_over(self, op: Op, *, queued: bool) -> None: ...
 
 
 class OpKind(enum.Enum):
@@ -139,6 +129,7 @@ class Op:
     attempt: Command | None = None  # the call in flight
     in_send_queue: bool = False  # in one of the batcher's send queues
     waiting: bool = False  # the server has responded with QUEUED
+    recalling: bool = False  # only cached grants have kept it from being granted (HF-32.4)
     internal: bool = False  # issued by the session itself, and retried even if rejected
     queued_at: int = 0  # log index of the QUEUED response
     queued: Latch | None = None  # if present, set by the QUEUED response
@@ -208,6 +199,12 @@ class OwnerState:
 class HandleState:
     """The state of one handle. It is created before the acquire, so that cleanup can always find it."""
 
+    ticket: CacheTicket | None = None  # of an acquire that is eligible for the cache
+    is_use = False  # whether it is a use of a cached grant
+    inner = 0  # for an inner use, its number among those of the grant, from 1 (HF-32.14)
+    registration: Op | None = None  # the acquire that makes an inner use known to the server
+    internal = False  # whether it holds such a registration, and not a handle of the application
+
     def __init__(self, *, in_block: bool = False) -> None:
         self.op: Op | None = None  # the acquire; None after a local re-entry
         self.granted: Hold | None = None
@@ -246,16 +243,15 @@ class HandleState:
 
         This is idempotent, so callers repeat it after an interrupt. See `Batcher.send` for `direct`.
         """
-        source = self.granted or (self.op.owner if self.op is not None else None)
+        source = self.granted or self.ticket or (self.op.owner if self.op is not None else None)
         if source is None:
             return None
-        session = source.session
-        with session.lock:
-            if self.granted is not None:
-                return self.granted.drop(self, direct)
-            if self.op is not None:
-                session.batcher.abandon(self.op)
-            return None
+        with source.session.lock:
+            if self.granted is None and self.op is not None:
+                source.session.batcher.abandon(self.op)
+            if self.ticket is not None:
+                self.ticket.leave()
+            return None if self.granted is None else self.granted.drop(self, direct)
 
 
 class Hold:
