@@ -29,7 +29,7 @@ from .decorators import format_lock_name, reject_lazy_function, reject_lazy_resu
 from .detached import Detached
 from .election import AsyncElection
 from .group import AsyncGroup
-from .options import DEFAULT_CLOSE_TIMEOUT, Cancel, Options, Seconds
+from .options import DEFAULT_CLOSE_TIMEOUT, DEFAULTS, Cancel, Options, Seconds
 from .ownership import enclosing_handles
 from .pool import AsyncPool
 from .run import run
@@ -66,11 +66,8 @@ class AsyncClient:
         With `cancel_on_loss`, losing the lock in its `async with` block cancels the task, and the
         block raises `LostError`.
         """
-        return AsyncLock(
-            self._core,
-            (Claim(name),),
-            Options(cancel_on_loss=cancel_on_loss).updated(defaults, AcquireOptions),
-        )
+        opts = Options(cancel_on_loss=True) if cancel_on_loss else DEFAULTS
+        return AsyncLock(self._core, (Claim(name),), opts.updated(defaults, AcquireOptions))
 
     def rlock(
         self, name: str, *, cancel_on_loss: bool = False, **defaults: Unpack[AcquireOptions]

@@ -17,6 +17,7 @@ from .blocks import OpenBlocks
 from .cached import HIT_OWNER
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
+from .scope import open_only_block
 
 _strategy = AsyncWait()
 
@@ -231,8 +232,12 @@ class AsyncAcquirable(LockBase):
             raise
 
     async def _open_block(self, state: HandleState) -> AsyncHandle:
-        handle = await self._acquire(self._defaults, state)
-        await handle.__aenter__()
+        if self._hit(self._defaults, state):
+            handle = AsyncHandle(self._core, state, HIT_OWNER, self._created_at)
+            open_only_block(state, HIT_OWNER)
+        else:
+            handle = await self._acquire(self._defaults, state)
+            await handle.__aenter__()
         guard = CancelOnLoss(state) if self._defaults.cancel_on_loss else None
         self._blocks.add(state, (handle, guard))
         return handle

@@ -1,6 +1,5 @@
 """Pairs `__exit__` with `__enter__` on a lock object that several callers use at once."""
 
-import os
 from dataclasses import dataclass
 
 from .._errors import LostError
@@ -10,7 +9,7 @@ from .handle import begin_release, check
 from .scope import current_caller, open_blocks
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class Entry[T]:
     state: HandleState
     value: T
@@ -34,16 +33,16 @@ class OpenBlocks[T]:
         # Exits by id(), and whether they have finished. The reference keeps the ID unique.
         self._unmatched: dict[int, tuple[object, bool]] = {}
         self._warned = False
-        self._pid = os.getpid()
+        self._pid = core.pid
 
     def __len__(self) -> int:
         return len(self._open())
 
     def add(self, state: HandleState, value: T) -> None:
         with self._core.lock:
-            if self._pid != os.getpid():  # other threads did not survive the fork
+            if self._pid != self._core.pid:  # other threads did not survive the fork
                 self._entries = [e for e in self._entries if e.state.caller == state.caller]
-                self._pid, self._unmatched = os.getpid(), {}
+                self._pid, self._unmatched = self._core.pid, {}
             self._entries.append(Entry(state, value))
 
     def discard(self, state: HandleState) -> None:
@@ -83,6 +82,8 @@ class OpenBlocks[T]:
         entry = self._match(call)
         if entry is not None:
             self.discard(entry.state)
+            if not self._unmatched:
+                return
         with self._core.lock:
             if entry is None:
                 self._unmatched[id(call)] = call, True
@@ -101,8 +102,13 @@ class OpenBlocks[T]:
 
     def _match(self, call: object) -> Entry[T] | None:
         with self._core.lock:
-            if id(call) in self._unmatched:
+            if self._unmatched and id(call) in self._unmatched:
                 return None
+            if len(self._entries) == 1:  # The common case, which needs none of the searches below.
+                only = self._entries[0]
+                if only.exit_call is None or only.exit_call is call:
+                    only.exit_call = call
+                    return only
             matches = [e for e in self._entries if e.exit_call is call] or self._open()
             if len(matches) > 1:
                 matches = self.own()

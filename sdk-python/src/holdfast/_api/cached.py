@@ -29,7 +29,9 @@ MAX_LOCAL_WAIT = 1.0  # seconds
 HITS_PER_YIELD = 64
 YIELD_TIMEOUT = 1e-6  # seconds; a timeout of 0 would keep the GIL
 
-HIT_OWNER = Owner()  # of every `take_idle`; it has no ancestors, and `Handle.owner` does not reveal it
+HIT_OWNER = (
+    Owner()
+)  # of every `take_idle`; it has no ancestors, and `Handle.owner` does not reveal it
 
 
 def cache_key(claims: tuple[Claim, ...], opts: Options) -> Key | None:

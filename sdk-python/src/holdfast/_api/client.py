@@ -29,7 +29,7 @@ from .detached import Detached
 from .election import Election
 from .group import Group
 from .lock import Lock, RLock, Semaphore
-from .options import DEFAULT_CLOSE_TIMEOUT, Cancel, Options, Seconds
+from .options import DEFAULT_CLOSE_TIMEOUT, DEFAULTS, Cancel, Options, Seconds
 from .ownership import enclosing_handles
 from .pool import Pool
 from .run import run
@@ -60,7 +60,7 @@ class Client:
 
         `defaults` apply to every acquire. Call `shared` or `mode` on the result for another mode.
         """
-        return Lock(self._core, (Claim(name),), Options().updated(defaults, AcquireOptions))
+        return Lock(self._core, (Claim(name),), DEFAULTS.updated(defaults, AcquireOptions))
 
     def rlock(self, name: str, **defaults: Unpack[AcquireOptions]) -> RLock:
         """Return a reentrant lock on `name`, without acquiring it. The options are those of `lock`.

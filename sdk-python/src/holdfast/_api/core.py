@@ -84,6 +84,7 @@ class Core:
         )
 
     def _reset(self) -> None:
+        self.pid = os.getpid()
         self.lock = native_rlock()  # Re-entrant, because signal handlers may call the client.
         self.session_lock = native_rlock()  # `Session.lock`
         self.closing = Latch()  # set when a close starts

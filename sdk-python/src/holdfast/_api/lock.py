@@ -23,7 +23,7 @@ from .blocks import OpenBlocks
 from .cached import HIT_OWNER
 from .core import Core
 from .options import Options, Seconds, in_seconds, to_seconds
-from .scope import current_caller
+from .scope import current_caller, open_only_block
 
 _strategy = BlockingWait()
 
@@ -219,7 +219,11 @@ class Acquirable(LockBase):
             self._blocks.finish_exit(exc_info)
 
     def _open_block(self, state: HandleState) -> Handle:
-        handle = self._acquire(self._defaults, state).__enter__()
+        if self._hit(self._defaults, state):
+            handle = Handle(self._core, state, HIT_OWNER)
+            open_only_block(state, HIT_OWNER)
+        else:
+            handle = self._acquire(self._defaults, state).__enter__()
         self._blocks.add(state, handle)
         return handle
 

@@ -3,7 +3,7 @@
 import logging
 import ssl
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import timedelta
 from numbers import Real
 from typing import Any, Protocol
@@ -156,8 +156,15 @@ class Options(RequestOptions):
         for name in kwargs:
             if name not in allowed.__optional_keys__:
                 raise TypeError(f"unexpected keyword argument {name!r}")
-        return replace(self, **in_seconds(kwargs)) if kwargs else self
+        if not kwargs:
+            return self
+        updated = object.__new__(Options)  # `replace` takes as long as a cache hit.
+        vars(updated).update(vars(self), **in_seconds(kwargs))
+        return updated
 
     @property
     def latch(self) -> Latch | None:
         return self.cancel._latch if self.cancel else None
+
+
+DEFAULTS = Options()

@@ -59,8 +59,10 @@ class Run:
 
 
 def current_run(core: Core) -> Run | None:
-    runs = [r for r in _runs.get() if r.core() is core and not r.finished]
-    return runs[-1] if runs else None
+    for r in reversed(_runs.get()):
+        if r.core() is core and not r.finished:
+            return r
+    return None
 
 
 async def run[T](core: Core, strategy: WaitStrategy, fn: Callable[[], Awaitable[T]]) -> T:

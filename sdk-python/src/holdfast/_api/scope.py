@@ -54,11 +54,10 @@ class Caller(NamedTuple):
 
 
 def current_caller() -> Caller:
-    try:
-        task = asyncio.current_task()
-    except RuntimeError:  # no event loop is running
-        task = None
-    return Caller(weakref.ref(current_thread()), None if task is None else weakref.ref(task))
+    loop = asyncio._get_running_loop()  # It is exported, and cheaper than catching an exception.
+    task = None if loop is None else asyncio.current_task(loop)
+    refs = weakref.ref(current_thread()), None if task is None else weakref.ref(task)
+    return tuple.__new__(Caller, refs)  # A third of the cost of the generated constructor.
 
 
 class Held(NamedTuple):
@@ -75,6 +74,11 @@ def open_block(state: HandleState, owner: Owner) -> None:
     """Move a handle to the caller, and make it enclose the current context until it is released."""
     state.caller, state.thread_id, state.in_block = current_caller(), threading.get_ident(), True
     _blocks.set((*open_blocks(), Held(state, owner)))
+
+
+def open_only_block(state: HandleState, owner: Owner) -> None:
+    """Like `open_block`, for a handle that the caller has just acquired outside any block."""
+    _blocks.set((tuple.__new__(Held, (state, owner)),))
 
 
 def open_blocks() -> list[Held]:

@@ -1,5 +1,6 @@
 """The clock for local deadlines, which must advance while the machine is suspended (HF-11.2)."""
 
+import functools
 import time
 from collections.abc import Callable
 
@@ -45,8 +46,7 @@ class SuspendDetectingClock:
 
 def _system() -> Clock:
     if hasattr(time, "CLOCK_BOOTTIME"):
-        boot = time.CLOCK_BOOTTIME
-        return lambda: time.clock_gettime_ns(boot)
+        return functools.partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
     return SuspendDetectingClock()
 
 

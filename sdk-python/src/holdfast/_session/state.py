@@ -199,6 +199,19 @@ class OwnerState:
 class HandleState:
     """The state of one handle. It is created before the acquire, so that cleanup can always find it."""
 
+    # The defaults are class attributes, because a cache hit has no time to set them.
+    op: Op | None = None  # the acquire; None after a local re-entry or a cache hit
+    release: Op | None = None  # the release operation, once one is needed
+    span: HandleSpan | None = None
+    trace: TraceContext | None = None  # of the acquire span, and then of the hold span
+    unused = False  # its grant is new, and the application has not received it (HF-11.26)
+    declaration: lock_pb.Declaration | None = None
+    run: HandleTracker | None = None  # the `Client.run` attempt that acquired the handle
+    caller: Any = None  # the thread or task that acquired it, or that last entered its `with` block
+    handle: object = None  # a weak reference to the application's handle, while it is held
+    abandoned = False  # whether that handle was garbage collected (HF-11.37)
+    background = False
+    recorded_in: dict[HandleState, Any] | None = None  # the caller's earlier handles
     ticket: CacheTicket | None = None  # of an acquire that is eligible for the cache
     is_use = False  # whether it is a use of a cached grant
     inner = 0  # for an inner use, its number among those of the grant, from 1 (HF-32.14)
@@ -206,26 +219,13 @@ class HandleState:
     internal = False  # whether it holds such a registration, and not a handle of the application
 
     def __init__(self, *, in_block: bool = False) -> None:
-        self.op: Op | None = None  # the acquire; None after a local re-entry
         self.granted: Hold | None = None
         self.released = False  # whether the application has released the handle
-        self.release: Op | None = None  # the release operation, once one is needed
-        self.span: HandleSpan | None = None
-        self.trace: TraceContext | None = None  # of the acquire span, and then of the hold span
         self.loss = Latch()  # set only if the lock is lost before the handle is released
         self.release_requested = Latch()
-        self.unused = False  # its grant is new, and the application has not received it (HF-11.26)
-        self.declaration: lock_pb.Declaration | None = None
         self.at_risk_callbacks: list[Callable[[], None]] = []
-        self.run: HandleTracker | None = None  # the `Client.run` attempt that acquired the handle
-        # The thread or task that acquired the handle, or that last entered its `with` block.
-        self.caller: Any = None
         self.thread_id = threading.get_ident()
         self.in_block = in_block  # whether a `with` statement releases it
-        self.handle: object = None  # a weak reference to the application's handle, while it is held
-        self.abandoned = False  # whether that handle was garbage collected (HF-11.37)
-        self.background = False
-        self.recorded_in: dict[HandleState, Any] | None = None  # the caller's earlier handles
 
     @property
     def active(self) -> bool:
@@ -243,6 +243,8 @@ class HandleState:
 
         This is idempotent, so callers repeat it after an interrupt. See `Batcher.send` for `direct`.
         """
+        if self.is_use and self.released and self.hold.released and self.release is None:
+            return None  # The use has ended, and its grant was not released with it.
         source = self.granted or self.ticket or (self.op.owner if self.op is not None else None)
         if source is None:
             return None
