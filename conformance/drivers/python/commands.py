@@ -42,6 +42,7 @@ FEATURES = [
     "pool",
     "group",
     "under",
+    "cached",
     "explain",
     "run",
     "fence",
@@ -218,6 +219,8 @@ async def acquire_handle(job: Job, args: pb.Acquire) -> str:
         options["on_deadlock"] = DeadlockAction.RELEASE_OWNER
     if args.background and not args.campaign:
         options["background"] = True
+    if args.cached and not args.campaign:
+        options["cached"] = True
     if args.parent:
         options["parent"] = handles[args.parent].handle
     if args.owner:

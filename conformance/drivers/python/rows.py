@@ -83,6 +83,7 @@ def _lock(lock: holdfast.LockInfo) -> list[pb.Row]:
             depth=h.grant.depth,
             metadata=h.metadata,
             implied=h.implied,
+            cached=h.cached,
             principal=h.principal,
         )
         for h in lock.holders
