@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from holdfast import Client, HoldfastError, Reason
+from holdfast import AsyncClient, Client, HoldfastError, Reason
 from holdfast._transport.adaptive_timeout import AdaptiveTimeout
 from holdfast.testing import Server
 from nodes import FakeNode, TransportHarness
@@ -39,6 +39,23 @@ def always_direct(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("holdfast._session.direct.MAX_DIRECT_WAIT", 600 * 10**9)
     monkeypatch.setattr("holdfast._transport.transport.ROUTE_LIFETIME", 600 * 10**9)
     monkeypatch.setattr(AdaptiveTimeout, "record_response", lambda *_: None)
+
+
+@pytest.fixture
+def unhurried_cache(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the time limits of cached locks from ending a test, however slow this machine is."""
+    monkeypatch.setattr("holdfast._session.cache.REUSE_PERIOD", 600 * 10**9)
+    monkeypatch.setattr("holdfast._session.cache.MAX_BARGING", 0)
+    monkeypatch.setattr("holdfast._api.cached.MAX_LOCAL_WAIT", 600)
+    monkeypatch.setattr("holdfast._api.recall.RECALL_TIMEOUT", 600)
+
+
+@pytest.fixture
+def caching(url: str, unhurried_cache: None) -> Iterator[Client]:
+    """A client whose cached grants last until something retires them."""
+    c = Client(url, ttl=1200)
+    yield c
+    c.close(release=True)
 
 
 @pytest.fixture
@@ -147,6 +164,12 @@ def in_thread(f):
         return results[0]
 
     return result
+
+
+def local_waiters(client: Client | AsyncClient) -> int:
+    """Count the acquires that wait in the client's cache."""
+    with client._core.session_lock:
+        return sum(len(q.waiters) for s in client._core.sessions for q in s.cache._keys.values())
 
 
 def waiters(client: Client, name: str) -> int:

@@ -45,6 +45,24 @@ with lock:
         use_another()
     assert len(os.listdir("/dev/fd")) < before + 10
 """,
+    "cached lock": """
+holdfast._session.cache.REUSE_PERIOD, holdfast._api.cached.MAX_LOCAL_WAIT = 600 * 10**9, 600
+with holdfast.Client(url, ttl=1200) as caching:
+    cached, users, tokens = caching.lock(name, cached=True), [], set()
+    def use():
+        with cached as handle:
+            users.append(handle)
+            gevent.sleep(0.001)
+            assert users == [handle]
+            tokens.add(users.pop().token)
+    gevent.joinall([gevent.spawn(use) for _ in range(10)], raise_error=True)
+    assert len(tokens) == 1, tokens
+    other = gevent.spawn(lambda: None)
+    for _ in range(100):
+        cached.acquire().release()
+    assert other.dead, "a loop of hits must yield"
+    lock.acquire(wait=20).release()
+""",
     "no event loop is visible": """
 assert asyncio._get_running_loop() is None  # Django refuses database calls if there is one
 """,

@@ -128,6 +128,43 @@ def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> N
         at_every_line(hold, verify)
 
 
+@pytest.mark.e2e
+@pytest.mark.parametrize("path", ["hit", "miss", "inner use"])
+@pytest.mark.usefixtures("always_direct")
+def test_cached_lock_interrupted_at_every_line(
+    caching: Client, other: Client, name: str, path: str
+) -> None:
+    names = (f"{name}/{i}" for i in itertools.count())
+
+    def prepare() -> holdfast.RLock:
+        lock = caching.rlock(next(names), cached=True)
+        if path != "miss":
+            lock.acquire().release()
+        return lock
+
+    def hold() -> None:
+        with lock:
+            if path == "inner use":
+                with lock, caching.lock(f"{name}/registers"):
+                    pass
+
+    def verify(where: str) -> None:
+        nonlocal lock
+        if (batch := session.direct.batch) is not None:
+            session.engine.call_soon(session.direct._adopt, batch)  # Skips the long timer.
+        try:
+            other.lock(name).acquire(wait=20).release()
+            eventually(lambda: not (session.holds or session.cache._keys))
+        except AssertionError, holdfast.HoldfastError:
+            pytest.fail(f"held or busy after an interrupt at {where}")
+        lock = prepare()
+
+    caching.session_id()
+    (session,) = caching._core.sessions
+    lock = prepare()
+    at_every_line(hold, verify)
+
+
 @pytest.mark.parametrize("calls", [False, True])
 @pytest.mark.e2e
 def test_locked_interrupted_at_every_line(url: str, other: Client, name: str, calls: bool) -> None:

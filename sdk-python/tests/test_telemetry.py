@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from conftest import eventually, fails_with
+from conftest import eventually, fails_with, run_python
 from holdfast import AsyncClient, Client, Reason
 
 
@@ -183,3 +183,40 @@ def test_closed_clients_leak_no_instruments(url: str) -> None:
 
     first = instruments_after_a_client()
     assert 0 < instruments_after_a_client() <= first
+
+
+@pytest.mark.usefixtures("unhurried_cache")
+def test_each_use_of_a_cached_lock_is_recorded(
+    url: str, other: Client, name: str, recorder: Recorder
+) -> None:
+    """HF-32.17."""
+    with Client(url, ttl=1200, **recorder.options()) as client:
+        lock = client.rlock(name, cached=True)
+        for _ in range(2):
+            with lock, lock:
+                pass
+        other.lock(name).acquire().release()
+        eventually(lambda: "holdfast.client.cache.recalls" in recorder.metrics())
+    metrics = recorder.metrics()
+    assert metrics["holdfast.client.cache.hits"] == {"": 3}
+    assert metrics["holdfast.client.cache.recalls"] == {"": 1}
+    assert metrics["holdfast.client.acquires"] == {"holdfast.outcome=GRANTED": 4}
+    assert metrics["holdfast.client.hold.duration s"] == {"": 4}
+    assert len(recorder.spans("holdfast hold")) == 4
+
+
+def test_hits_reach_a_global_meter_provider(url: str, name: str) -> None:
+    program = """
+import sys, holdfast
+from opentelemetry import metrics
+from opentelemetry.sdk.metrics import MeterProvider
+with holdfast.Client(sys.argv[1]) as client:
+    lock = client.lock(sys.argv[2], cached=True)
+    lock.acquire().release()
+    assert client._core.cache is not None
+    metrics.set_meter_provider(MeterProvider())
+    for _ in range(100):
+        lock.acquire().release()
+    assert client._core.cache is None
+"""
+    run_python(program, url, name)
