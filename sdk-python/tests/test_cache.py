@@ -93,7 +93,7 @@ async def test_timer_releases_an_idle_grant() -> None:
     await at(env, 2)
     state = env.session.cache
     assert sent(env) == ["acquire", "release"]
-    assert not (state._keys or state._idle or state._timers or env.session.holds)
+    assert not any([state._keys, state._idle, state._timers, env.session.holds])
 
 
 @pytest.mark.parametrize("retired_at", [0, 1], ids=["recall", "deadline"])

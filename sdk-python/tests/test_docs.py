@@ -28,7 +28,7 @@ def run(url: str, *arguments: str) -> str:
 
 
 def test_examples_and_snippets_are_found() -> None:
-    assert len(EXAMPLES) == 7
+    assert len(EXAMPLES) == 8
     assert len(SNIPPETS) >= 7
 
 

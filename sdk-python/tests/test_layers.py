@@ -62,6 +62,7 @@ def test_there_is_no_import_cycle() -> None:
 
 
 def test_session_state_does_not_import_session_logic() -> None:
-    for module, expected in [("state", {"hold_index"}), ("hold_index", set())]:
+    leaves = {"state": {"hold_index", "tracing"}, "hold_index": set(), "tracing": set()}
+    for module, expected in leaves.items():
         names = imports(PACKAGE / "_session" / f"{module}.py")
         assert {name[1] for name in names if name[0] == "_session"} == expected
