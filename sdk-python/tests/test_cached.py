@@ -271,7 +271,7 @@ def test_reentry_is_local(caching: Client, name: str) -> None:
         lock.release()
         assert (inner.released, middle.held, outer.held) == (True, True, True)
         assert outer.claims[0].mode is Mode.EXCLUSIVE
-    assert (inner.grant_id, requests(caching)) == (outer.grant_id, 1)
+        assert (inner.grant_id, requests(caching)) == (outer.grant_id, 1)
 
 
 def test_inner_use_excludes_its_siblings(caching: Client, other: Client, name: str) -> None:
