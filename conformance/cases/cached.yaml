@@ -4,7 +4,7 @@ area: cached
 cases:
   - name: each use has its own handle and excludes other clients
     clauses: [HF-32.9, HF-32.10, HF-32.2, HF-32.3]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/42 -> granted $old; granted $a
       - expect $a.token = $old.token
@@ -23,7 +23,7 @@ cases:
 
   - name: clients take an idle lock from each other
     clauses: [HF-32.10, HF-32.13, HF-32.15, HF-32.4]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/42 -> granted $old; granted $a
       - A: release $a -> ok
@@ -38,7 +38,7 @@ cases:
 
   - name: try-acquire finds a use
     clauses: [HF-32.10, HF-32.12, HF-32.15]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/1 -> granted $old; granted $a
       - B: try orders/1 patient -> HELD
@@ -51,7 +51,7 @@ cases:
 
   - name: request is repeated until a silent holder has had two seconds
     clauses: [HF-32.15, HF-32.4, HF-32.7]
-    extra: [cached]
+    needs: [cached]
     steps:
       - 'call SessionService/OpenSession {"namespace":"NAMESPACE","ttl":"600s"} -> ok $s'
       - 'call Acquire {"sessionId":"$s.sessionId","name":"orders/42","cached":true} -> ok $x'
@@ -65,7 +65,7 @@ cases:
 
   - name: upgrade and expired wait are repeated too
     clauses: [HF-32.15]
-    extra: [cached]
+    needs: [cached]
     steps:
       - 'call SessionService/OpenSession {"namespace":"NAMESPACE","ttl":"600s"} -> ok $s'
       - 'call Acquire {"sessionId":"$s.sessionId","name":"orders/42","mode":"MODE_SHARED","cached":true} -> ok'
@@ -79,7 +79,7 @@ cases:
 
   - name: reuse ends after a second without events
     clauses: [HF-32.9, HF-32.10]
-    extra: [cached]
+    needs: [cached]
     steps:
       - freeze A streams
       - A: hit idle -> granted $old; granted $idle
@@ -94,7 +94,7 @@ cases:
 
   - name: reuse ends during a pause
     clauses: [HF-32.9]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/42 -> granted $old; granted $a
       - A: release $a -> ok
@@ -104,7 +104,7 @@ cases:
 
   - name: other options make an acquire ordinary
     clauses: [HF-32.8]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/1 meta=one -> granted $old; granted $a
       - A: release $a -> ok
@@ -125,7 +125,7 @@ cases:
 
   - name: local waiter reaches the server after a second
     clauses: [HF-32.12]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: acquire orders/42 cached -> granted $a
       - A: acquire orders/42 cached -> queued $w after=990ms
@@ -135,7 +135,7 @@ cases:
 
   - name: local waiter outlives a cancelled acquire
     clauses: [HF-32.12]
-    extra: [cached]
+    needs: [cached]
     steps:
       - B: acquire orders/42 -> granted $b
       - A: acquire orders/42 cached -> queued $first
@@ -151,7 +151,7 @@ cases:
 
   - name: recall overtakes the grant
     clauses: [HF-32.10, HF-32.2]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: acquire bills -> granted
       - B: warm-up
@@ -165,7 +165,7 @@ cases:
 
   - name: recall survives a leader crash
     clauses: [HF-32.10, HF-32.7]
-    extra: [cached]
+    needs: [cached]
     nodes: 3
     steps:
       - A: hit idle -> granted $old; granted $idle
@@ -180,7 +180,7 @@ cases:
 
   - name: released handle does not follow the grant
     clauses: [HF-32.9]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/42:S -> granted $old; granted $a
       - set $token $old.token
@@ -195,7 +195,7 @@ cases:
 
   - name: whatever lists a use retires its grant
     clauses: [HF-32.10]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders -> granted $old; granted $a
       - A: acquire orders/1 parent=$a -> granted $child
@@ -209,7 +209,7 @@ cases:
 
   - name: enclosed grant outlives a use
     clauses: [HF-32.10, HF-32.11]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A@job: acquire orders:S cached -> granted $job
       - A: acquire orders inside=$job cached -> SELF_DEADLOCK
@@ -224,7 +224,7 @@ cases:
 
   - name: renewal and conversion retire the grant
     clauses: [HF-32.10, HF-32.3]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/1 -> granted $old; granted $a
       - A: renew $a min-hold=1h -> ok
@@ -237,7 +237,7 @@ cases:
 
   - name: cached readers have a grant each
     clauses: [HF-32.9]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders:S -> granted $old; granted $a
       - A: acquire orders:S cached -> granted $b
@@ -253,7 +253,7 @@ cases:
 
   - name: idle grant yields to its own client
     clauses: [HF-32.11, HF-32.2]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders/1 -> granted $old; granted $a
       - A: release $a -> ok
@@ -266,7 +266,7 @@ cases:
 
   - name: deadlock through a reused grant is detected
     clauses: [HF-32.11, HF-8.1, HF-8.4]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit left -> granted $old; granted $a
       - B: hit right -> granted $old; granted $b
@@ -280,8 +280,7 @@ cases:
 
   - name: reference to a cached grant is refused
     clauses: [HF-32.11, HF-32.6]
-    extra: [cached]
-    needs: [under]
+    needs: [cached, under]
     steps:
       - A: hit deploy -> granted $old; granted $a
       - A: under $a.grant-$a.session reenter=deploy -> pending $u
@@ -295,7 +294,7 @@ cases:
 
   - name: inner use excludes its siblings and outlives its parent
     clauses: [HF-32.14]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders nested -> granted $job; granted $a
       - expect $a.token = $job.token
@@ -315,7 +314,7 @@ cases:
 
   - name: deadlock through an inner use is detected
     clauses: [HF-32.14, HF-8.1]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit orders nested -> granted $job; granted $a
       - A: acquire stock parent=$job -> granted $b
@@ -326,7 +325,7 @@ cases:
 
   - name: freeze and policy apply within a second
     clauses: [HF-32.9, HF-32.1, HF-32.13]
-    extra: [cached]
+    needs: [cached]
     secure: true
     steps:
       - A: hit frozen -> granted $old; granted $a
@@ -349,7 +348,7 @@ cases:
 
   - name: move drains overlapping cached keys
     clauses: [HF-32.10, HF-32.1, HF-30.4]
-    extra: [cached]
+    needs: [cached]
     sharded: true
     nodes: 1
     steps:
@@ -365,7 +364,7 @@ cases:
 
   - name: close waits for uses only
     clauses: [HF-32.16, HF-32.12, HF-11.9]
-    extra: [cached]
+    needs: [cached]
     steps:
       - A: hit idle -> granted $old; granted $idle
       - A: hit busy -> granted $old; granted $busy
@@ -382,7 +381,8 @@ cases:
 
   - name: forked child discards the cache
     clauses: [HF-32.16]
-    extra: [cached, fork]
+    needs: [cached]
+    extra: [fork]
     allow: [leaked-sessions]
     steps:
       - A: hit orders/42 -> granted $old; granted $a
