@@ -132,8 +132,11 @@ def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> N
 @pytest.mark.parametrize("path", ["hit", "miss", "inner use"])
 @pytest.mark.usefixtures("always_direct")
 def test_cached_lock_interrupted_at_every_line(
-    caching: Client, other: Client, name: str, path: str
+    caching: Client, other: Client, name: str, path: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    if path != "hit":  # The other tests cover the lines that send a request.
+        modules = ("_api/cached", "_session/cache", "_session/inner_uses", "_session/outcome")
+        monkeypatch.setattr(f"{__name__}.PACKAGE", tuple(f"{PACKAGE}/{m}" for m in modules))
     names = (f"{name}/{i}" for i in itertools.count())
 
     def prepare() -> holdfast.RLock:
