@@ -53,7 +53,7 @@ def unhurried_cache(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def caching(url: str, unhurried_cache: None) -> Iterator[Client]:
     """A client whose cached grants last until something retires them."""
-    c = Client(url, ttl=1200)
+    c = listening(Client(url, ttl=1200))
     yield c
     c.close(release=True)
 
@@ -164,6 +164,13 @@ def in_thread(f):
         return results[0]
 
     return result
+
+
+def listening(client: Client) -> Client:
+    """Wait for the client's event stream. It would miss an earlier recall until the reuse deadline."""
+    client.session_id()
+    eventually(lambda: all(session.listener.started for session in client._core.sessions))
+    return client
 
 
 def local_waiters(client: Client | AsyncClient) -> int:

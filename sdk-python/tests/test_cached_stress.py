@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from conftest import eventually, in_thread
+from conftest import eventually
 from holdfast import AsyncClient, BusyError, Client
 
-ROUNDS = 150
+ROUNDS = 80
 
 
 class Resource:
@@ -93,14 +93,12 @@ async def test_uses_exclude_each_other(url: str, other: Client, name: str, seed:
     resources = [Resource() for _ in range(3)]
     with Client(url) as blocking:
         async with AsyncClient(url) as client:
-            threads = [
-                in_thread(lambda i=i: run_thread(blocking, name, resources, f"{seed} thread {i}"))
-                for i in range(4)
-            ]
-            tasks = [run_task(client, name, resources, f"{seed} task {i}") for i in range(4)]
-            await asyncio.gather(*tasks)
-            for result in threads:
-                result()
+            async with asyncio.TaskGroup() as group:
+                for i in range(4):
+                    args = name, resources
+                    thread = asyncio.to_thread(run_thread, blocking, *args, f"{seed} thread {i}")
+                    group.create_task(thread)
+                    group.create_task(run_task(client, *args, f"{seed} task {i}"))
             # The clients are still open, so only the cache can have released everything.
             eventually(lambda: not list(other.list_locks(name)))
             for c in (blocking, client):

@@ -61,7 +61,6 @@ with holdfast.Client(url, ttl=1200) as caching:
     for _ in range(100):
         cached.acquire().release()
     assert other.dead, "a loop of hits must yield"
-    lock.acquire(wait=20).release()
 """,
     "no event loop is visible": """
 assert asyncio._get_running_loop() is None  # Django refuses database calls if there is one

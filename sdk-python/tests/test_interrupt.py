@@ -162,7 +162,6 @@ def test_cached_lock_interrupted_at_every_line(
             pytest.fail(f"held or busy after an interrupt at {where}")
         lock = prepare()
 
-    caching.session_id()
     (session,) = caching._core.sessions
     lock = prepare()
     at_every_line(hold, verify)

@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from conftest import eventually, fails_with, run_python
+from conftest import eventually, fails_with, listening, run_python
 from holdfast import AsyncClient, Client, Reason
 
 
@@ -190,7 +190,7 @@ def test_each_use_of_a_cached_lock_is_recorded(
     url: str, other: Client, name: str, recorder: Recorder
 ) -> None:
     """HF-32.17."""
-    with Client(url, ttl=1200, **recorder.options()) as client:
+    with listening(Client(url, ttl=1200, **recorder.options())) as client:
         lock = client.rlock(name, cached=True)
         for _ in range(2):
             with lock, lock:
