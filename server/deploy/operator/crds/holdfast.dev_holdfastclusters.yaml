@@ -72,25 +72,42 @@ spec:
                 description: Access lists what HoldfastAccess resources may claim.
                   By default, they may claim nothing.
                 items:
-                  description: Allowance lets the HoldfastAccess resources in some
-                    Kubernetes namespaces claim locks.
+                  description: Allowance lets the HoldfastAccess resources of some
+                    Kubernetes namespaces claim a rule, or any part of it.
                   properties:
-                    kubernetesNamespaces:
-                      description: KubernetesNamespaces are the namespaces of the
-                        resources. The network policy admits their pods.
+                    actions:
+                      default:
+                      - lock
+                      description: Any of lock, read and revoke.
                       items:
-                        pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
+                        description: Action is something that a team may do with locks.
+                          Both lock and revoke imply read.
+                        enum:
+                        - lock
+                        - read
+                        - revoke
+                        type: string
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    kubernetesNamespaces:
+                      description: The Kubernetes namespaces that may make the claim.
+                        The network policy admits their pods.
+                      items:
+                        pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
                         type: string
                       minItems: 1
                       type: array
                       x-kubernetes-list-type: set
                     namespace:
-                      description: Namespace is the Holdfast namespace of the locks.
-                      minLength: 1
+                      description: The Holdfast namespace of the locks.
+                      pattern: ^[a-z][a-z0-9-]{0,62}$
                       type: string
                     prefix:
-                      description: Prefix limits the claims to this name and the names
-                        below it. By default, all names may be claimed.
+                      description: A prefix of lock names, matched by whole segments.
+                        By default, the rule covers the whole namespace.
+                      maxLength: 512
+                      minLength: 1
                       type: string
                   required:
                   - kubernetesNamespaces

@@ -68,26 +68,6 @@ type HoldfastClusterSpec struct {
 	ProgressDeadlineSeconds int32 `json:"progressDeadlineSeconds,omitempty"`
 }
 
-// Allowance lets the HoldfastAccess resources in some Kubernetes namespaces claim locks.
-type Allowance struct {
-	// KubernetesNamespaces are the namespaces of the resources. The network policy admits their pods.
-	//
-	// +kubebuilder:validation:MinItems=1
-	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`
-	// +listType=set
-	KubernetesNamespaces []string `json:"kubernetesNamespaces"`
-
-	// Namespace is the Holdfast namespace of the locks.
-	//
-	// +kubebuilder:validation:MinLength=1
-	Namespace string `json:"namespace"`
-
-	// Prefix limits the claims to this name and the names below it. By default, all names may be claimed.
-	//
-	// +optional
-	Prefix string `json:"prefix,omitempty"`
-}
-
 // HoldfastClusterStatus is the observed state of a cluster.
 type HoldfastClusterStatus struct {
 	// ObservedGeneration is the generation of the spec that the conditions describe.

@@ -15,7 +15,7 @@ var GroupVersion = schema.GroupVersion{Group: "holdfast.dev", Version: "v1alpha1
 
 // AddToScheme registers the resources.
 func AddToScheme(scheme *runtime.Scheme) error {
-	scheme.AddKnownTypes(GroupVersion, &HoldfastCluster{}, &HoldfastClusterList{})
+	scheme.AddKnownTypes(GroupVersion, &HoldfastCluster{}, &HoldfastClusterList{}, &HoldfastAccess{}, &HoldfastAccessList{})
 	metav1.AddToGroupVersion(scheme, GroupVersion)
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	metrics "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	"github.com/holdfast-dev/holdfast/server/operator/api/v1alpha1"
+	"github.com/holdfast-dev/holdfast/server/operator/internal/access"
 	"github.com/holdfast-dev/holdfast/server/operator/internal/admin"
 	"github.com/holdfast-dev/holdfast/server/operator/internal/chart"
 	"github.com/holdfast-dev/holdfast/server/operator/internal/cluster"
@@ -93,6 +94,7 @@ func Run(ctx context.Context, kubernetes *rest.Config, options Options) error {
 		mgr.AddHealthzCheck("ping", healthz.Ping),
 		mgr.AddReadyzCheck("ping", healthz.Ping),
 		clusters.Register(mgr),
+		(&access.Reconciler{Client: direct, Connector: connector}).Register(ctx, mgr),
 	)
 	if err != nil {
 		return err
