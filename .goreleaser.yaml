@@ -105,3 +105,4 @@ checksum:
   name_template: checksums.txt
   extra_files:
     - glob: .cache/release/sdk-{{ .Version }}/*
+    - glob: .cache/release/operator-{{ .Version }}/*

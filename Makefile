@@ -97,7 +97,7 @@ ci:
 	.ci/run
 
 .PHONY: deploy-test
-deploy-test: ## Test the packages, image, Helm chart, AWS module, proxies and documentation site. Requires Linux and root.
+deploy-test: ## Test the packages, image, Helm chart, operator, AWS module, proxies and documentation site. Requires Linux and root.
 	@+$(call run-steps,1,$(DEPLOY_TESTS))
 
 .PHONY: govulncheck

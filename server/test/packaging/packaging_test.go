@@ -27,14 +27,16 @@ func TestVersionsAgree(t *testing.T) {
 	_, rest, _ := strings.Cut(read(t, "tools/make/deploy/release.mk"), "RELEASE_VERSION := ")
 	version, _, _ := strings.Cut(rest, "\n")
 	for name, pattern := range map[string]string{
-		"sdk-python/pyproject.toml":           `version = "VERSION"`,
-		"sdk-python/src/holdfast/__init__.py": `__version__ = "VERSION"`,
-		"sdk-ts/package.json":                 `"version": "VERSION"`,
-		"sdk-java/pom.xml":                    "\n  <version>VERSION</version>",
-		"sdk-java/holdfast-bom/pom.xml":       "\n  <version>VERSION</version>",
-		"server/deploy/container/Dockerfile":  "=VERSION\n",
-		"server/deploy/compose/compose.yaml":  "holdfast:VERSION}",
-		"docs/guides/installing.md":           "holdfast_VERSION_linux",
+		"sdk-python/pyproject.toml":            `version = "VERSION"`,
+		"sdk-python/src/holdfast/__init__.py":  `__version__ = "VERSION"`,
+		"sdk-ts/package.json":                  `"version": "VERSION"`,
+		"sdk-java/pom.xml":                     "\n  <version>VERSION</version>",
+		"sdk-java/holdfast-bom/pom.xml":        "\n  <version>VERSION</version>",
+		"server/deploy/container/Dockerfile":   "=VERSION\n",
+		"server/deploy/operator/Dockerfile":    "=VERSION\n",
+		"server/deploy/operator/operator.yaml": "image: holdfast-operator:VERSION\n",
+		"server/deploy/compose/compose.yaml":   "holdfast:VERSION}",
+		"docs/guides/installing.md":            "holdfast_VERSION_linux",
 	} {
 		if want := strings.Replace(pattern, "VERSION", version, 1); !strings.Contains(read(t, name), want) {
 			t.Errorf("%s does not contain %q", name, want)

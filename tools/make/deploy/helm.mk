@@ -6,7 +6,7 @@ DEPLOY_TESTS += helm-test
 # Installs the chart in a temporary Kubernetes cluster. Requires Linux and root.
 .PHONY: helm-test
 helm-test: helm-programs
-	$(call deploy-go-test,helm) -parallel 3
+	$(call deploy-go-test,helm) -parallel 3 -skip '^TestOperator'
 
 .PHONY: helm-programs
 helm-programs:

@@ -11,6 +11,7 @@ release-go release-build image-context govulncheck: export GOTOOLCHAIN := $(RELE
 # The inputs of GoReleaser, which requires dist to be empty when it starts.
 RELEASE_STAGE := .cache/release
 RELEASE_SDKS  := $(ROOT)/$(RELEASE_STAGE)/sdk-$(RELEASE_VERSION)
+RELEASE_K8S   := $(RELEASE_STAGE)/operator-$(RELEASE_VERSION)
 RELEASE_PIP   := $(RELEASE_STAGE)/venv/bin/pip
 NOTICES       := $(RELEASE_STAGE)/THIRD_PARTY_NOTICES
 
@@ -25,9 +26,9 @@ release-go:
 	fi
 
 .PHONY: release-build
-release-build: release-go release-tools release-notices release-manuals release-python release-ts release-java
+release-build: release-go release-tools release-notices release-manuals release-python release-ts release-java release-operator
 	RELEASE_DATE=$$(git log -1 --format=%cI) GOGC=400 goreleaser release --snapshot --clean --timeout 2h
-	cp $(RELEASE_SDKS)/* dist/
+	cp $(RELEASE_SDKS)/* $(RELEASE_K8S)/* dist/
 
 .PHONY: release-tools
 release-tools:
@@ -69,6 +70,13 @@ release-java:
 	$(MVN) -Pintegrations -pl '!integrations/example' -Dmaven.test.skip clean package source:jar-no-fork deploy:deploy \
 		-DaltDeploymentRepository=release::file://$(ROOT)/$(RELEASE_STAGE)/holdfast-maven
 	tar -C $(RELEASE_STAGE) -czf $(RELEASE_SDKS)/holdfast-maven_$(RELEASE_VERSION).tar.gz holdfast-maven
+
+# The CRDs also come alone, for tools that manage them apart from the operator.
+.PHONY: release-operator
+release-operator:
+	@mkdir -p $(RELEASE_K8S)
+	$(MAKE) operator-manifest > $(RELEASE_K8S)/holdfast-operator_$(RELEASE_VERSION).yaml
+	cat $(OPERATOR_MANIFESTS)/crds/*.yaml > $(RELEASE_K8S)/holdfast-operator-crds_$(RELEASE_VERSION).yaml
 
 IMAGE         ?= holdfast:$(RELEASE_VERSION)
 IMAGE_ARCH    ?= $(shell go env GOHOSTARCH)

@@ -2,6 +2,8 @@
 //
 //	notices ROOT PACKAGE...
 //
+// ROOT is the absolute path of a workspace or a module.
+//
 // It covers the Go runtime and every module that the packages link on a released platform, and fails
 // if one of them has no license file.
 package main
@@ -20,6 +22,8 @@ import (
 	"slices"
 	"strings"
 )
+
+const ownModules = "github.com/holdfast-dev/holdfast/"
 
 const header = `# Third-party notices
 
@@ -62,7 +66,11 @@ func main() {
 func (c components) load(root string, packages []string, goos, goarch string) error {
 	list := exec.Command("go", append([]string{"list", "-deps", "-json=Dir,Root,Module"}, packages...)...)
 	list.Dir, list.Stderr = root, os.Stderr
-	list.Env = append(os.Environ(), "GOWORK=", "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch)
+	workspace := filepath.Join(root, "go.work")
+	if _, err := os.Stat(workspace); err != nil {
+		workspace = "off"
+	}
+	list.Env = append(os.Environ(), "GOWORK="+workspace, "CGO_ENABLED=0", "GOOS="+goos, "GOARCH="+goarch)
 	out, err := list.Output()
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
@@ -70,10 +78,7 @@ func (c components) load(root string, packages []string, goos, goarch string) er
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
 		var pkg struct {
 			Dir, Root string
-			Module    *struct {
-				Path, Version, Dir string
-				Main               bool
-			}
+			Module    *struct{ Path, Version, Dir string }
 		}
 		if err := decoder.Decode(&pkg); err != nil {
 			return err
@@ -81,7 +86,7 @@ func (c components) load(root string, packages []string, goos, goarch string) er
 		switch m := pkg.Module; {
 		case m == nil:
 			c.add("Go runtime and standard library", pkg.Root, pkg.Dir)
-		case !m.Main:
+		case !strings.HasPrefix(m.Path, ownModules):
 			c.add(m.Path+"@"+m.Version, m.Dir, pkg.Dir)
 		}
 	}

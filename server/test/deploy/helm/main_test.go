@@ -12,12 +12,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"testing/fstest"
 )
 
 // assetsEnv names the directory with the programs, images and CRDs. It is set only inside the cluster.
 const assetsEnv = "HELM_TEST_ASSETS"
+
+// operatorEnv adds the operator's image to the cluster. `make operator-test` sets it after preparing the build context.
+const operatorEnv = "HELM_TEST_OPERATOR"
 
 // crds lists the definitions that the chart's optional objects must match, by Go module.
 var crds = map[string][]string{
@@ -53,6 +57,9 @@ func runInCluster() error {
 	}
 	defer os.RemoveAll(assets)
 	err = errors.Join(buildImage(assets, "../../../cmd/holdfast", "0.1.0"), buildImage(assets, "./testdata/pause", "test"), linkCRDs(assets))
+	if os.Getenv(operatorEnv) != "" {
+		err = errors.Join(err, buildOperator(assets))
+	}
 	if err != nil {
 		return err
 	}
@@ -91,6 +98,21 @@ func buildImage(dir, pkg, tag string) error {
 		return err
 	}
 	return os.WriteFile(path+".tar", image, 0o600)
+}
+
+// buildOperator writes the operator's image and manifest, with the commands that users run.
+func buildOperator(dir string) error {
+	const image = "localhost/holdfast-operator:test"
+	buildah := []string{"--storage-driver=vfs", "--root=" + dir + "/buildah", "--runroot=" + dir + "/buildah-run"}
+	flags := []string{"--directory=../../../..", "--no-print-directory", "OPERATOR_IMAGE=" + image}
+	if _, err := run("", "make", append(flags, "--old-file=operator-image-context", "operator-image", "IMAGE_BUILDER=buildah "+strings.Join(buildah, " "))...); err != nil {
+		return err
+	}
+	if _, err := run("", "buildah", append(buildah, "push", image, "docker-archive:"+dir+"/operator.tar:"+image)...); err != nil {
+		return err
+	}
+	manifest, err := run("", "make", append(flags, "operator-manifest")...)
+	return errors.Join(err, os.WriteFile(dir+"/operator.manifest", []byte(manifest), 0o600))
 }
 
 func archive(files fstest.MapFS) ([]byte, error) {

@@ -178,8 +178,12 @@ type client struct {
 
 // client connects to the given name in the release's namespace, on the client port.
 func (r *release) client(name, token string, options ...holdfast.Option) client {
-	options = append(options, holdfast.Endpoints("https://"+r.host(name)+":7480"), holdfast.WithAuthToken(token),
-		holdfast.WithTLSFiles(r.path("tls/ca.crt"), "", ""), holdfast.WithCallTimeout(timeout))
+	return r.connect([]string{"https://" + r.host(name) + ":7480"}, r.path("tls/ca.crt"), token, options...)
+}
+
+func (r *release) connect(endpoints []string, caFile, token string, options ...holdfast.Option) client {
+	options = append(options, holdfast.Endpoints(endpoints...), holdfast.WithAuthToken(token),
+		holdfast.WithTLSFiles(caFile, "", ""), holdfast.WithCallTimeout(timeout))
 	locks, err := holdfast.New(options...)
 	check(r.t, err)
 	rpc, err := holdfast.NewRPCClient(options...)

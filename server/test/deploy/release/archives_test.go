@@ -53,6 +53,17 @@ func TestChecksumsCoverEveryArtifact(t *testing.T) {
 		diff <(cut -d' ' -f3 checksums.txt | sort) <(find . -maxdepth 1 -type f -name 'holdfast*' -printf '%f\n' | sort)`)
 }
 
+// `make operator-test` installs the same manifest.
+func TestOperatorManifestHasTheCRDsAndTheImage(t *testing.T) {
+	manifest, crds := read(t, artifact(t, "holdfast-operator_VERSION.yaml")), read(t, artifact(t, "holdfast-operator-crds_VERSION.yaml"))
+	if n := strings.Count(crds, "\nkind: CustomResourceDefinition\n"); n != 2 || !strings.HasPrefix(manifest, crds) {
+		t.Errorf("there are %d CRDs, want 2, with which the manifest must begin", n)
+	}
+	if want := "image: holdfast-operator:" + sandbox.Version(t) + "\n"; !strings.Contains(manifest, want) {
+		t.Errorf("the manifest does not contain %q", want)
+	}
+}
+
 func TestArchivesHavePortableBinariesNoticesAndSBOMs(t *testing.T) {
 	for _, program := range []string{"holdfast", "holdfast-conformance"} {
 		for _, platform := range []string{"linux_amd64", "linux_arm64", "darwin_amd64", "darwin_arm64"} {
