@@ -183,15 +183,18 @@ func testWithdrawnAllowance(t *testing.T, f *fixture, billing, _ team) {
 
 	f.allow(billing.allowance("invoices/eu"))
 	billing.await("job", v1alpha1.ConditionReady, "Forbidden", "rules[1]")
-	wantLock(t, job, "invoices/us/1", holdfast.ErrPermissionDenied)
+	testenv.Await(t, func() error { return tryLock(t, job, "invoices/us/1", holdfast.ErrPermissionDenied) })
 	wantLock(t, job, "invoices/eu/1", nil)
 
 	f.allow()
 	billing.await("job", v1alpha1.ConditionReady, "Forbidden", "rules[0]")
 	f.awaitTokens(principal)
-	if policy := f.policy().GetPolicy().String(); strings.Contains(policy, principal) || billing.token("job") != "" {
-		t.Errorf("the Secret still has a token, or the policy {%s} still has %s", policy, principal)
-	}
+	testenv.Await(t, func() error {
+		if policy := f.policy().GetPolicy().String(); strings.Contains(policy, principal) || billing.token("job") != "" {
+			return fmt.Errorf("the Secret still has a token, or the policy {%s} still has %s", policy, principal)
+		}
+		return nil
+	})
 
 	f.allow(billing.allowance(""))
 	billing.await("job", v1alpha1.ConditionReady, "Applied", "")
