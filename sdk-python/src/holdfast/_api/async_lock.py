@@ -184,7 +184,8 @@ class AsyncAcquirable(LockBase):
     def __init__(self, core: Core, claims: tuple[Claim, ...], defaults: Options) -> None:
         super().__init__(core, claims, defaults)
         self._blocks: OpenBlocks[tuple[AsyncHandle, CancelOnLoss | None]] = OpenBlocks(core)
-        self._created_at = call_site()  # An acquire that is a task of its own has no call site.
+        # An acquire that is a task of its own has no call site. A cached lock cannot afford to look.
+        self._created_at = "" if defaults.cached else call_site()
 
     async def acquire(self, **options: Unpack[AcquireOptions]) -> AsyncHandle:
         """Wait until the lock is granted, and return its handle. Prefer a `async with` block.
@@ -216,7 +217,7 @@ class AsyncAcquirable(LockBase):
         state = state or HandleState()
         try:
             if opts.cached and self._hit(opts, state):
-                return AsyncHandle(self._core, state, HIT_OWNER, self._created_at)
+                return AsyncHandle(self._core, state, HIT_OWNER)
             owner = await acquire(self._core, _strategy, self._claims, opts, state)
             return AsyncHandle(self._core, state, owner, call_site() or self._created_at)
         except BaseException:
@@ -233,7 +234,7 @@ class AsyncAcquirable(LockBase):
 
     async def _open_block(self, state: HandleState) -> AsyncHandle:
         if self._hit(self._defaults, state):
-            handle = AsyncHandle(self._core, state, HIT_OWNER, self._created_at)
+            handle = AsyncHandle(self._core, state, HIT_OWNER)
             open_only_block(state, HIT_OWNER)
         else:
             handle = await self._acquire(self._defaults, state)
