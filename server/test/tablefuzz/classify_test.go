@@ -60,6 +60,13 @@ func (p *prediction) classesOf(r *lockcmd.Result, events []lockcmd.Event) []view
 	if lostAccess && (class == view.ClassRedundant || class == view.ClassRetry) {
 		classes = append(classes, view.ClassDenied)
 	}
+	// A renewal that needs access to the grant's claims is charged as a denial without it, even if it is a retry.
+	isDenied := func(c lockcmd.Claim) bool { return !p.access.Allows(policy.Lock, r.Namespace, c.Name) }
+	renew, isRenew := p.command.(*lockcmd.Renew)
+	needsAccess := isRenew && (renew.SetMetadata || renew.MinHold > 0)
+	if needsAccess && (p.isRetry(r) || r.Rejection == lockcmd.StaleRequest) && slices.ContainsFunc(p.claims, isDenied) {
+		classes = append(classes, view.ClassDenied)
+	}
 	// A command that acknowledges its own ID is stale, but looks like a retry until it is applied.
 	if r.Rejection == lockcmd.StaleRequest && acknowledgesItself(p.command) {
 		classes = append(classes, view.ClassRetry)
