@@ -43,6 +43,7 @@ type interval struct {
 	arrival              model.Index // zero for a hold
 	grant, token         int64       // zero for a wait
 	claims               []model.Claim
+	cached               bool // the grant is or was marked
 
 	start, end    time.Time
 	since, length model.Millis // since the grant or arrival, whereas a conversion starts a new interval
@@ -58,6 +59,7 @@ type sample struct {
 	counters  []stats.Counter
 	ended     *interval // the wait or the last hold of a grant
 	length    model.Millis
+	marked    bool // the grant was still marked as cached when it ended
 }
 
 func (r *records) close() {
@@ -176,7 +178,7 @@ func (r *records) observeEvent(e model.Event, t model.Millis) {
 		r.observeGrant(e, t)
 	case "metadata changed":
 		g := e.Result.Grant
-		r.open(e, &interval{grant: g.ID, token: g.Token, claims: g.Claims, since: r.end(r.find(model.Index{}, g.ID), "CONVERTED", t).since}, t)
+		r.open(e, &interval{grant: g.ID, token: g.Token, claims: g.Claims, cached: g.WasCached, since: r.end(r.find(model.Index{}, g.ID), "CONVERTED", t).since}, t)
 	case "queued":
 		count(true, stats.Requests, stats.Contended)
 		r.open(e, &interval{arrival: e.Arrival, claims: e.Claims, since: t}, t)
@@ -191,6 +193,8 @@ func (r *records) observeEvent(e model.Event, t model.Millis) {
 	case "grant ended":
 		count(ended == "SESSION_EXPIRED" || ended == "LEASE_EXPIRED" || ended == "MAX_HOLD_REACHED", stats.Expirations)
 		count(ended == "REVOKED", stats.Revocations)
+		count(e.Result.Grant.WasCached, stats.CachedGrants)
+		s.marked = e.Result.Grant.Cached
 		s.ended = r.end(r.find(model.Index{}, e.Result.Grant.ID), strings.Replace(ended, "REACHED", "EXPIRED", 1), t)
 	case "deadlock":
 		count(true, stats.Deadlocks)
@@ -207,7 +211,7 @@ func (r *records) observeEvent(e model.Event, t model.Millis) {
 // observeGrant starts a hold, unless the grant is unchanged because it was re-entered.
 func (r *records) observeGrant(e model.Event, t model.Millis) {
 	g := e.Result.Grant
-	next := &interval{grant: g.ID, token: g.Token, claims: g.Claims, since: t}
+	next := &interval{grant: g.ID, token: g.Token, claims: g.Claims, cached: g.WasCached, since: t}
 	if old := r.find(model.Index{}, g.ID); old != nil {
 		if old.token == g.Token && old.hasClaims(g.Claims) {
 			return

@@ -63,7 +63,8 @@ func (r *records) diffHistory(table *locktable.Table, random *rand.Rand, namespa
 // isDescribedBy compares everything that the history does not mark as estimated or unknown.
 func (i *interval) isDescribedBy(h *history.Interval) bool {
 	if model.Index(h.Arrival) != i.arrival || !h.IsWait() && (int64(h.Grant) != i.grant || int64(h.Token) != i.token) ||
-		!i.hasClaims(claims(h.Claims)) || h.Principal != i.principal || uint64(h.Session) != i.owner.Session || h.Owner != i.owner.Key {
+		!i.hasClaims(claims(h.Claims)) || h.Principal != i.principal || uint64(h.Session) != i.owner.Session || h.Owner != i.owner.Key ||
+		h.Cached != i.cached {
 		return false
 	}
 	if h.Result == "unknown" {

@@ -89,7 +89,7 @@ func diffActivity(got stats.Activity, samples []sample, prefix string) string {
 		for _, c := range s.counters {
 			want.Counts[c]++
 		}
-		if s.ended != nil {
+		if s.ended != nil && !s.ended.cached {
 			d, length := &want.Wait, time.Duration(s.length)*time.Millisecond
 			if s.ended.grant != 0 {
 				d = &want.Hold
@@ -162,7 +162,7 @@ func longestHolds(samples []sample, open []*interval, prefix string, now model.M
 	longest, lengths := map[string]sample{}, map[int64]model.Millis{}
 	for _, s := range samples {
 		for _, name := range s.names {
-			if s.ended != nil && s.ended.grant != 0 && isWithin(name, prefix) && s.length > longest[name].length {
+			if s.ended != nil && s.ended.grant != 0 && !s.marked && isWithin(name, prefix) && s.length > longest[name].length {
 				longest[name] = s
 			}
 		}

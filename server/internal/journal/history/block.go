@@ -26,10 +26,11 @@ const (
 	partRecords
 
 	// A block has the lowest format that can represent it, so that a node can be rolled back until the cluster
-	// has activated numbered permits.
+	// has activated numbered permits or cached locks.
 	firstFormat    = 1
 	numberedFormat = 2
-	maxFormat      = numberedFormat
+	cachedFormat   = 3
+	maxFormat      = cachedFormat
 
 	maxPartBytes = 1 << 20 // bounds allocations for corrupt input
 

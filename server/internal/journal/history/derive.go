@@ -121,7 +121,7 @@ func (l *Log) derive(e *lockcmd.Event, revoker string) {
 	case e.Kind != lockcmd.EventGranted && e.Outcome != lockcmd.Granted, e.Grant.Depth > 1:
 		return // there is no new grant
 	}
-	r.Token, r.Claims = e.Grant.Token, e.Grant.Claims
+	r.Token, r.Claims, r.Cached = e.Grant.Token, e.Grant.Claims, e.Grant.WasCached
 	l.add(&r)
 }
 
@@ -133,9 +133,7 @@ func (l *Log) add(r *record) {
 	}
 	r.at = l.at
 	b.records = l.encoder.append(b.records, r)
-	if lockcmd.HasNumbered(r.Claims) {
-		b.format = numberedFormat
-	}
+	b.format = max(b.format, r.format())
 	if r.result == "" || r.Since <= b.From.Cluster { // otherwise this block also has the start record
 		b.filter.addRecord(r, b.isOld(r.Since))
 	}

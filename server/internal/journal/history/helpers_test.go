@@ -181,6 +181,9 @@ func (n *node) describe(p Page) (lines []string) {
 		if in.IsWait() {
 			verb = "waits"
 		}
+		if in.Cached {
+			verb = "caches"
+		}
 		lines = append(lines, strings.TrimSpace(fmt.Sprintln(span, in.SessionMetadata, verb, in.Claims, in.Result, in.RevokedBy, in.Reason)))
 	}
 	for _, g := range p.Gaps {

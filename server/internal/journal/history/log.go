@@ -79,7 +79,7 @@ type buffer struct {
 	records []byte
 	filter  filter
 	count   int
-	format  uint8 // 0 unless a record needs more than firstFormat
+	format  uint8 // the highest that a record needs, or 0 if there is none
 	shared  bool  // a query may be reading records, so the buffer must not be reused
 }
 

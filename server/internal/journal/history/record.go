@@ -52,6 +52,17 @@ func (r *record) texts() [8]*string {
 	return [...]*string{&r.Principal, &r.SessionMetadata, &r.Owner, &r.Metadata, &r.namespace, &r.result, &r.revokedBy, &r.reason}
 }
 
+// format returns the lowest format of a block that can represent r.
+func (r *record) format() uint8 {
+	switch {
+	case r.Cached:
+		return cachedFormat
+	case lockcmd.HasNumbered(r.Claims):
+		return numberedFormat
+	}
+	return firstFormat
+}
+
 // size estimates the bytes that r takes in memory. It is an upper bound on its size in a response.
 func (r *record) size() int {
 	n := 256
@@ -98,6 +109,9 @@ func (e *encoder) append(b []byte, r *record) []byte {
 		b = appendString(appendString(appendString(b, r.namespace), r.Principal), r.SessionMetadata)
 	}
 	b = appendString(appendString(b, r.Metadata), r.Owner)
+	if r.Cached {
+		b = binary.AppendVarint(b, encodedCached)
+	}
 	b = binary.AppendVarint(b, int64(len(r.Claims)))
 	for _, c := range r.Claims {
 		b = appendClaim(b, &c)
@@ -105,7 +119,10 @@ func (e *encoder) append(b []byte, r *record) []byte {
 	return b
 }
 
-// encodedNumbered takes the place of the mode IX in a numbered claim. Only blocks in numberedFormat have it.
+// encodedCached precedes the number of claims in the record of a cached grant. It needs cachedFormat.
+const encodedCached = -1
+
+// encodedNumbered takes the place of the mode IX in a numbered claim. It needs numberedFormat.
 const encodedNumbered = lockcmd.X + 1
 
 func appendClaim(b []byte, c *lockcmd.Claim) []byte {
@@ -156,6 +173,7 @@ func decodeRecords(data []byte, visit func(*record)) error {
 		s := &sessions[n-1]
 		r.Session, r.namespace, r.Principal, r.SessionMetadata = s.id, s.namespace, s.principal, s.metadata
 		r.Metadata, r.Owner = d.string(), d.string()
+		r.Cached = d.skip(encodedCached)
 		claims = claims[len(claims):]
 		if cap(claims) == 0 {
 			claims = make([]lockcmd.Claim, 0, 256)
@@ -188,6 +206,16 @@ func (d *decoder) int() int64 {
 	}
 	d.offset += n
 	return v
+}
+
+// skip consumes the next value if it is the given one.
+func (d *decoder) skip(value int64) bool {
+	v, n := binary.Varint(d.data[d.offset:])
+	if n <= 0 || v != value {
+		return false
+	}
+	d.offset += n
+	return true
 }
 
 func (d *decoder) atMost(limit int) int {

@@ -36,7 +36,7 @@ func newNode() *node {
 func (n *node) now() time.Time { return epoch.Add(n.elapsed + n.skew) }
 
 func (n *node) apply(commands ...lockcmd.Command) []lockcmd.Result {
-	effects := n.table.Apply(lockcmd.Batch{Index: n.table.Index() + 1, Stamp: n.elapsed.Milliseconds(), Commands: commands})
+	effects := n.table.Apply(lockcmd.Batch{Index: n.table.Index() + 1, Stamp: n.elapsed.Milliseconds(), Version: n.table.SemanticsVersion(), Commands: commands})
 	entry := &journal.Entry{ProposedLocally: true, Appended: n.now(), Commands: commands, Effects: effects}
 	n.Applied(entry)
 	n.metrics.Applied(entry)
@@ -138,6 +138,9 @@ func describe(holders []Holder) (out []string) {
 		s := fmt.Sprint(h.SessionMetadata, " ", h.Name, " ", duration(h.Held))
 		if h.Holding {
 			s += " holding"
+		}
+		if h.Cached {
+			s += " cached"
 		}
 		if h.BlockedRequests > 0 {
 			s += fmt.Sprintf(" blocked %d for %s", h.BlockedRequests, duration(h.BlockedTime))

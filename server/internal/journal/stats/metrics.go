@@ -16,6 +16,7 @@ type Metrics struct {
 	journal.NopConsumer
 
 	requests, contended, timeouts prometheus.Counter
+	cached                        prometheus.Counter
 	warned, rejected              prometheus.Counter
 	aborted, reordered            prometheus.Counter
 	outcomes                      [lockcmd.Suspended + 1]prometheus.Counter // of acquires
@@ -41,6 +42,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 		requests:  counter("requests_total", "Total number of acquires and conversions, excluding retries and errors.")(),
 		contended: counter("contended_total", "Total number of requests that were queued or refused because a lock was held.")(),
 		timeouts:  counter("timeouts_total", "Total number of requests that reached their wait limit.")(),
+		cached:    counter("cached_grants_total", "Total number of cached grants that ended.")(),
 		aborted:   deadlock("aborted"),
 		reordered: deadlock("reordered"),
 		warned:    violation("allowed"),
@@ -62,7 +64,7 @@ func NewMetrics(registry prometheus.Registerer) *Metrics {
 			lockcmd.RevokedByOperator: counter("revocations_total", "Total number of grants that an operator revoked.")(),
 		},
 		wait:  histogram("wait_duration_seconds", "Time that queued requests waited, with any outcome.", durationBuckets),
-		hold:  histogram("hold_duration_seconds", "Time from a grant to its end.", durationBuckets),
+		hold:  histogram("hold_duration_seconds", "Time from a grant to its end, except for cached grants.", durationBuckets),
 		queue: histogram("queue_length", "Length of the queue that a request joined.", prometheus.ExponentialBuckets(1, 2, 15)),
 	}
 }
@@ -115,7 +117,11 @@ func (m *Metrics) event(e *lockcmd.Event) {
 			m.timeouts.Inc()
 		}
 	case lockcmd.EventGrantEnded:
-		m.hold.Observe(float64(e.Held) / 1000)
+		if e.Grant.WasCached {
+			m.cached.Inc()
+		} else {
+			m.hold.Observe(float64(e.Held) / 1000)
+		}
 		increment(m.ends[:], int(e.Ended))
 	case lockcmd.EventDeadlock:
 		if e.Victim == (lockcmd.Index{}) {

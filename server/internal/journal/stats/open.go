@@ -106,7 +106,8 @@ func (b *openBucket) addEvent(e *lockcmd.Event) {
 		if e.Blocking != nil && !lockname.InSubtree(claim.Name, e.Blocking.Name) {
 			s.queue = min(s.queue, 1) // the queue is that of another claim
 		}
-		if c := b.add(e.Namespace, claim.Name, &s); e.Held > 0 {
+		// A cached grant has had a long use only if its client has confirmed one, which clears the mark (HF-32.3).
+		if c := b.add(e.Namespace, claim.Name, &s); e.Held > 0 && !e.Grant.Cached {
 			b.addHold(c, claim.Name, e)
 		}
 	}
@@ -170,7 +171,7 @@ func (b *openBucket) addHold(c *cell, name string, e *lockcmd.Event) {
 	if e.Held > c.longest.Held {
 		c.longest = newHolder(e.Namespace, name, lockcmd.GrantHolder{
 			Grant: e.Grant.ID, Claims: e.Claims, Principal: e.Principal, Session: e.Session,
-			SessionMetadata: e.SessionMetadata, Owner: e.Owner, Metadata: e.Metadata, Held: e.Held,
+			SessionMetadata: e.SessionMetadata, Owner: e.Owner, Metadata: e.Metadata, Held: e.Held, Cached: e.Grant.WasCached,
 		})
 	}
 }

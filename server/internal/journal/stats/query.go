@@ -220,7 +220,7 @@ func (q *query) longestHolders(total Activity) (top []Holder, exact bool) {
 			}
 		}
 	}
-	if total.Accuracy == Exact { // a longer hold was that of another scope
+	if total.Accuracy == Exact && total.Counts[CachedGrants] == 0 { // a longer hold was that of another scope
 		dropped = min(dropped, total.Hold.Max.Milliseconds())
 	}
 	top = append(ended.list(), q.holding...)

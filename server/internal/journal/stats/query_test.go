@@ -56,6 +56,7 @@ func TestReportMatchesScriptedWorkload(t *testing.T) {
 		expect(t, "total", r.Total, Scope{Namespace: "default", Holders: 2, Waiters: 1, Activity: Activity{
 			Counts: [...]uint64{
 				Requests: 11, Acquisitions: 6, Contended: 7, Refused: 1, Timeouts: 1, Cancellations: 1, Expirations: 1, Revocations: 1, Deadlocks: 1,
+				CachedGrants: 0,
 			},
 			MaxQueueLength: 3,
 			Wait:           Durations{Count: 5, Total: 26 * second, P50: 2 * second, P90: 19 * second, P99: 19 * second, Max: 19 * second},
@@ -89,9 +90,9 @@ func TestReportMatchesScriptedWorkload(t *testing.T) {
 	expect(t, "holders of the cluster", describe(all.LongestHolders), []string{"e orders/1 50s holding", "a jobs/x 26s holding"})
 }
 
-func TestMetricsMatchScriptedWorkload(t *testing.T) {
+func (n *node) gather() map[string]float64 {
 	got := map[string]float64{}
-	for _, family := range must(scriptedNode().registry.Gather()) {
+	for _, family := range must(n.registry.Gather()) {
 		for _, m := range family.GetMetric() {
 			name := strings.TrimPrefix(family.GetName(), "holdfast_lock_")
 			for _, label := range m.GetLabel() {
@@ -100,15 +101,46 @@ func TestMetricsMatchScriptedWorkload(t *testing.T) {
 			got[name] = m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum()
 		}
 	}
-	expect(t, "metrics", got, map[string]float64{
+	return got
+}
+
+func TestMetricsMatchScriptedWorkload(t *testing.T) {
+	expect(t, "metrics", scriptedNode().gather(), map[string]float64{
 		"requests_total": 12, "contended_total": 7, "timeouts_total": 1, "revocations_total": 1,
 		"acquisitions_total granted": 7, "acquisitions_total held": 1, "acquisitions_total timeout": 1,
 		"acquisitions_total deadlock": 1, "acquisitions_total cancelled": 1, "acquisitions_total suspended": 0,
 		"expirations_total lease": 1, "expirations_total session": 0, "expirations_total max_hold": 0,
 		"deadlocks_total aborted": 1, "deadlocks_total reordered": 0,
 		"order_violations_total allowed": 0, "order_violations_total rejected": 0,
-		"wait_duration_seconds": 26, "hold_duration_seconds": 24, "queue_length": 9,
+		"wait_duration_seconds": 26, "hold_duration_seconds": 24, "queue_length": 9, "cached_grants_total": 0,
 	})
+}
+
+// HF-19.1, HF-19.5.
+func TestCachedGrantsAreNotTimedAsHolds(t *testing.T) {
+	n := newNode()
+	n.apply(&lockcmd.SetSemantics{Version: lockcmd.Version5})
+	a := n.client("default", "a")
+	for _, name := range []string{"idle", "confirmed", "open"} {
+		request := &lockcmd.Acquire{Caller: a.Caller, Owner: name, Claims: claims(name)}
+		request.Cached = true
+		if result := n.apply(request)[0]; !result.Grant.Cached {
+			t.Fatalf("got %+v, want a cached grant", result)
+		}
+	}
+	n.apply(&lockcmd.Renew{Caller: a.Caller, Grant: n.grantOf("confirmed")})
+	n.sleep(4 * second)
+	a.acquire(0, "plain")
+	n.sleep(second)
+	for _, name := range []string{"idle", "confirmed", "plain"} {
+		a.release(name)
+	}
+	n.sleep(second)
+	r := n.report("")
+	expect(t, "totals", []any{r.Total.Counts[CachedGrants], r.Total.Hold.Count, r.Total.Hold.Max}, []any{uint64(2), uint64(1), second})
+	expect(t, "longest holders", describe(r.LongestHolders), []string{"a open 6s holding cached", "a confirmed 5s cached", "a plain 1s"})
+	metrics := n.gather()
+	expect(t, "metrics", []float64{metrics["cached_grants_total"], metrics["hold_duration_seconds"]}, []float64{2, 1})
 }
 
 // HF-19.1, HF-4.14.
@@ -119,7 +151,7 @@ func TestSuspendedRequestsAreCountedOnce(t *testing.T) {
 	a.acquire(0, "doc")
 	a.acquire(second, "doc")
 	n.sleep(second)
-	expect(t, "counts", n.report("doc").Total.Counts, [...]uint64{Requests: 2, Contended: 2, Refused: 1, Timeouts: 1, Deadlocks: 0})
+	expect(t, "counts", n.report("doc").Total.Counts, [...]uint64{Requests: 2, Contended: 2, Refused: 1, Timeouts: 1, CachedGrants: 0})
 }
 
 func TestConversionsAreRequestsButNotAcquisitions(t *testing.T) {
@@ -133,7 +165,7 @@ func TestConversionsAreRequestsButNotAcquisitions(t *testing.T) {
 	n.sleep(second)
 	a.release("doc")
 	r := n.report("doc")
-	expect(t, "counts", r.Total.Counts, [...]uint64{Requests: 4, Acquisitions: 2, Contended: 2, Refused: 1, Deadlocks: 0})
+	expect(t, "counts", r.Total.Counts, [...]uint64{Requests: 4, Acquisitions: 2, Contended: 2, Refused: 1, CachedGrants: 0})
 	expect(t, "blockers", describe(r.WorstBlockers), []string{"a doc 1s blocked 1 for 1s"})
 }
 

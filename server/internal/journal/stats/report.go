@@ -38,7 +38,7 @@ const (
 // Activity counts the events of a period.
 type Activity struct {
 	Accuracy       Accuracy
-	Counts         [Deadlocks + 1]uint64 // by Counter
+	Counts         [CachedGrants + 1]uint64 // by Counter
 	MaxQueueLength uint64
 	Wait, Hold     Durations
 }

@@ -21,6 +21,7 @@ const (
 	Expirations
 	Revocations
 	Deadlocks
+	CachedGrants
 	waitsEnded
 	holdsEnded
 	counterCount
@@ -57,6 +58,9 @@ func countersOf(e *lockcmd.Event) counterSet {
 	case lockcmd.EventOutcome:
 		return 1<<waitsEnded | countersOfOutcome(e)
 	case lockcmd.EventGrantEnded:
+		if e.Grant.WasCached { // its length is that of many uses and the pauses between them
+			return 1<<CachedGrants | countersOfEnd(e.Ended)
+		}
 		return 1<<holdsEnded | countersOfEnd(e.Ended)
 	case lockcmd.EventDeadlock:
 		return 1 << Deadlocks

@@ -108,7 +108,7 @@ func (t *tally) merge(encoded string) {
 
 func (t *tally) activity(accuracy Accuracy) Activity {
 	return Activity{
-		Accuracy: accuracy, Counts: [Deadlocks + 1]uint64(t.counts[:]), MaxQueueLength: t.maxQueue,
+		Accuracy: accuracy, Counts: [CachedGrants + 1]uint64(t.counts[:]), MaxQueueLength: t.maxQueue,
 		Wait: t.wait.summary(t.counts[waitsEnded]), Hold: t.hold.summary(t.counts[holdsEnded]),
 	}
 }

@@ -85,7 +85,7 @@ func HistoryPage(p *history.Page) *v1.GetHistoryResponse {
 			StartTime: optionalTimestamp(in.Start), StartEstimated: in.StartEstimated, EndTime: optionalTimestamp(in.End),
 			Duration: toDuration(in.Duration), Result: in.Result, RevokedBy: in.RevokedBy, Reason: in.Reason,
 			Principal: in.Principal, SessionId: uint64(in.Session), SessionMetadata: in.SessionMetadata,
-			Owner: in.Owner, Metadata: in.Metadata,
+			Owner: in.Owner, Metadata: in.Metadata, Cached: in.Cached,
 		})
 	}
 	return resp

@@ -82,6 +82,7 @@ func lockActivity(a *stats.Activity) *v1.LockActivity {
 		Expirations:    a.Counts[stats.Expirations],
 		Revocations:    a.Counts[stats.Revocations],
 		Deadlocks:      a.Counts[stats.Deadlocks],
+		CachedGrants:   a.Counts[stats.CachedGrants],
 		MaxQueueLength: a.MaxQueueLength,
 		WaitTime:       durationStats(a.Wait),
 		HoldTime:       durationStats(a.Hold),
@@ -102,7 +103,7 @@ func holderStats(holders []stats.Holder) (out []*v1.HolderStats) {
 	for _, h := range holders {
 		entry := &v1.HolderStats{
 			Namespace: h.Namespace, Name: h.Name, Principal: h.Principal, SessionId: uint64(h.Session), SessionMetadata: h.SessionMetadata,
-			Owner: h.Owner, GrantId: int64(h.Grant), Metadata: h.Metadata, Holding: h.Holding, Held: toDuration(h.Held),
+			Owner: h.Owner, GrantId: int64(h.Grant), Metadata: h.Metadata, Holding: h.Holding, Held: toDuration(h.Held), Cached: h.Cached,
 		}
 		if h.BlockedRequests > 0 {
 			entry.BlockedRequests, entry.BlockedTime = h.BlockedRequests, toDuration(h.BlockedTime)

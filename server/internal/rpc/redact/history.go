@@ -21,6 +21,6 @@ func (f Filter) HistoryInterval(in *v1.HistoryInterval, matches func(claim int) 
 	}
 	*in = v1.HistoryInterval{
 		Kind: in.GetKind(), Claims: []*v1.Claim{ancestor}, StartTime: in.GetStartTime(), StartEstimated: in.GetStartEstimated(),
-		EndTime: in.GetEndTime(), Duration: in.GetDuration(), Result: in.GetResult(),
+		EndTime: in.GetEndTime(), Duration: in.GetDuration(), Result: in.GetResult(), Cached: in.GetCached(),
 	}
 }

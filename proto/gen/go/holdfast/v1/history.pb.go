@@ -417,7 +417,10 @@ type HistoryInterval struct {
 	// ID of the grant. For a wait, it is the grant that was received or was to be converted, if any.
 	GrantId int64 `protobuf:"varint,15,opt,name=grant_id,json=grantId,proto3" json:"grant_id,omitempty"`
 	// Fencing token during a hold.
-	FencingToken  int64 `protobuf:"varint,16,opt,name=fencing_token,json=fencingToken,proto3" json:"fencing_token,omitempty"`
+	FencingToken int64 `protobuf:"varint,16,opt,name=fencing_token,json=fencingToken,proto3" json:"fencing_token,omitempty"`
+	// True for a hold of a grant that was ever marked as cached (HF-32.1). It can cover many uses and the
+	// idle time between them.
+	Cached        bool `protobuf:"varint,17,opt,name=cached,proto3" json:"cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -562,6 +565,13 @@ func (x *HistoryInterval) GetFencingToken() int64 {
 		return x.FencingToken
 	}
 	return 0
+}
+
+func (x *HistoryInterval) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
 }
 
 // HistoryGap is a period of which the node has no records (HF-20.4). Another node may have them.
@@ -839,7 +849,7 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\voldest_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"oldestTime\x12;\n" +
 	"\vnewest_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"newestTime\"\xee\x04\n" +
+	"newestTime\"\x86\x05\n" +
 	"\x0fHistoryInterval\x124\n" +
 	"\x04kind\x18\x01 \x01(\x0e2 .holdfast.v1.HistoryIntervalKindR\x04kind\x12*\n" +
 	"\x06claims\x18\x02 \x03(\v2\x12.holdfast.v1.ClaimR\x06claims\x129\n" +
@@ -860,7 +870,8 @@ const file_holdfast_v1_history_proto_rawDesc = "" +
 	"\x05owner\x18\r \x01(\tR\x05owner\x12\x1a\n" +
 	"\bmetadata\x18\x0e \x01(\tR\bmetadata\x12\x19\n" +
 	"\bgrant_id\x18\x0f \x01(\x03R\agrantId\x12#\n" +
-	"\rfencing_token\x18\x10 \x01(\x03R\ffencingToken\"\xb5\x01\n" +
+	"\rfencing_token\x18\x10 \x01(\x03R\ffencingToken\x12\x16\n" +
+	"\x06cached\x18\x11 \x01(\bR\x06cached\"\xb5\x01\n" +
 	"\n" +
 	"HistoryGap\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.holdfast.v1.HistoryGapReasonR\x06reason\x129\n" +

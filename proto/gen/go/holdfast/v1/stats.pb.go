@@ -486,8 +486,10 @@ type LockActivity struct {
 	MaxQueueLength uint64 `protobuf:"varint,11,opt,name=max_queue_length,json=maxQueueLength,proto3" json:"max_queue_length,omitempty"`
 	// Durations of the waits that ended, with any outcome. Requests that did not wait are left out.
 	WaitTime *DurationStats `protobuf:"bytes,12,opt,name=wait_time,json=waitTime,proto3" json:"wait_time,omitempty"`
-	// Durations of the grants that ended, for any reason.
-	HoldTime      *DurationStats `protobuf:"bytes,13,opt,name=hold_time,json=holdTime,proto3" json:"hold_time,omitempty"`
+	// Durations of the grants that ended, for any reason, except for cached ones.
+	HoldTime *DurationStats `protobuf:"bytes,13,opt,name=hold_time,json=holdTime,proto3" json:"hold_time,omitempty"`
+	// Grants that ended and had ever been marked as cached (HF-32.1). Only the SDKs count their uses.
+	CachedGrants  uint64 `protobuf:"varint,14,opt,name=cached_grants,json=cachedGrants,proto3" json:"cached_grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -613,6 +615,13 @@ func (x *LockActivity) GetHoldTime() *DurationStats {
 	return nil
 }
 
+func (x *LockActivity) GetCachedGrants() uint64 {
+	if x != nil {
+		return x.CachedGrants
+	}
+	return 0
+}
+
 // DurationStats summarizes durations, which are measured in whole milliseconds of cluster time.
 // Percentiles are always approximate, with a relative error of at most 2%.
 type DurationStats struct {
@@ -735,7 +744,10 @@ type HolderStats struct {
 	// Number of times that a request waited for this holder. Set only for a blocker.
 	BlockedRequests uint64 `protobuf:"varint,11,opt,name=blocked_requests,json=blockedRequests,proto3" json:"blocked_requests,omitempty"`
 	// Total time for which requests waited for this holder. Set only for a blocker.
-	BlockedTime   *durationpb.Duration `protobuf:"bytes,12,opt,name=blocked_time,json=blockedTime,proto3" json:"blocked_time,omitempty"`
+	BlockedTime *durationpb.Duration `protobuf:"bytes,12,opt,name=blocked_time,json=blockedTime,proto3" json:"blocked_time,omitempty"`
+	// True if the grant was ever marked as cached (HF-32.1). `held` can then cover many uses and the idle
+	// time between them.
+	Cached        bool `protobuf:"varint,13,opt,name=cached,proto3" json:"cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -852,6 +864,13 @@ func (x *HolderStats) GetBlockedTime() *durationpb.Duration {
 		return x.BlockedTime
 	}
 	return nil
+}
+
+func (x *HolderStats) GetCached() bool {
+	if x != nil {
+		return x.Cached
+	}
+	return false
 }
 
 // StatsInterval is one point of a time series.
@@ -1278,7 +1297,7 @@ const file_holdfast_v1_stats_proto_rawDesc = "" +
 	"\aholders\x18\x03 \x01(\x04R\aholders\x12\x18\n" +
 	"\awaiters\x18\x04 \x01(\x04R\awaiters\x125\n" +
 	"\bactivity\x18\x05 \x01(\v2\x19.holdfast.v1.LockActivityR\bactivity\x121\n" +
-	"\x06waited\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x06waited\"\xfe\x03\n" +
+	"\x06waited\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x06waited\"\xa3\x04\n" +
 	"\fLockActivity\x126\n" +
 	"\baccuracy\x18\x01 \x01(\x0e2\x1a.holdfast.v1.StatsAccuracyR\baccuracy\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\x04R\brequests\x12\"\n" +
@@ -1293,14 +1312,15 @@ const file_holdfast_v1_stats_proto_rawDesc = "" +
 	" \x01(\x04R\tdeadlocks\x12(\n" +
 	"\x10max_queue_length\x18\v \x01(\x04R\x0emaxQueueLength\x127\n" +
 	"\twait_time\x18\f \x01(\v2\x1a.holdfast.v1.DurationStatsR\bwaitTime\x127\n" +
-	"\thold_time\x18\r \x01(\v2\x1a.holdfast.v1.DurationStatsR\bholdTime\"\x8a\x02\n" +
+	"\thold_time\x18\r \x01(\v2\x1a.holdfast.v1.DurationStatsR\bholdTime\x12#\n" +
+	"\rcached_grants\x18\x0e \x01(\x04R\fcachedGrants\"\x8a\x02\n" +
 	"\rDurationStats\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12/\n" +
 	"\x05total\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05total\x12+\n" +
 	"\x03p50\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03p50\x12+\n" +
 	"\x03p90\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03p90\x12+\n" +
 	"\x03p99\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03p99\x12+\n" +
-	"\x03max\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03max\"\xa6\x03\n" +
+	"\x03max\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x03max\"\xbe\x03\n" +
 	"\vHolderStats\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
@@ -1315,7 +1335,8 @@ const file_holdfast_v1_stats_proto_rawDesc = "" +
 	"\x04held\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\x04held\x12)\n" +
 	"\x10blocked_requests\x18\v \x01(\x04R\x0fblockedRequests\x12<\n" +
-	"\fblocked_time\x18\f \x01(\v2\x19.google.protobuf.DurationR\vblockedTime\"\xb8\x01\n" +
+	"\fblocked_time\x18\f \x01(\v2\x19.google.protobuf.DurationR\vblockedTime\x12\x16\n" +
+	"\x06cached\x18\r \x01(\bR\x06cached\"\xb8\x01\n" +
 	"\rStatsInterval\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
