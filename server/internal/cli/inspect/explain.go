@@ -97,6 +97,9 @@ func formatStep(s *holdfastv1.WaitStep) string {
 		line += ", ends in " + output.Duration(s.GetLockDelay())
 	}
 	line += output.Who(s)
+	if s.GetBlocker().GetCached() {
+		line += cachedSuffix
+	}
 	if s.GetSessionAtRisk() {
 		line += " (session not renewed, expires in " + output.Duration(s.GetSessionExpiresIn()) + ")"
 	}

@@ -30,6 +30,7 @@ func newHistoryCommand(env *cmdutil.Env) *cobra.Command {
 		Short: "Show who held a lock, who waited, and how it ended",
 		Long: `Show the latest holds and waits of a lock, oldest first. They include those of an
 ancestor that covers the lock. If records are missing, the output says which.
+The kind "cached" is a grant that its client could reuse, so it may cover many uses.
 
 A time is 03:12, 03:12:45, "yesterday 03:12", "2027-01-02 03:12", RFC 3339, Unix
 seconds, or an age such as "10m ago". Times are local unless they have a zone, as in
@@ -166,6 +167,9 @@ func historyRow(in *holdfastv1.HistoryInterval) []string {
 	kind, result := "hold", "still held"
 	if in.Kind == holdfastv1.HistoryIntervalKind_HISTORY_INTERVAL_KIND_WAIT {
 		kind, result = "wait", "still waiting"
+	}
+	if in.Cached {
+		kind = "cached"
 	}
 	result = cmp.Or(strings.ReplaceAll(in.Result, "_", " "), result)
 	if in.RevokedBy != "" {

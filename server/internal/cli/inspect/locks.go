@@ -70,6 +70,9 @@ func noteCover(ctx context.Context, list *cmdutil.Listing, namespace, prefix str
 	}
 }
 
+// cachedSuffix marks a grant that its client may be keeping between uses.
+const cachedSuffix = " (cached)"
+
 // lockRow summarizes a lock using its first explicit holder, or else its first implied holder.
 func lockRow(l *holdfastv1.Lock) []string {
 	row := []string{l.GetName(), formatPermits(l), fmt.Sprint(l.GetHoldersTotal()), fmt.Sprint(l.GetWaitersTotal()), "", "", ""}
@@ -89,6 +92,9 @@ func lockRow(l *holdfastv1.Lock) []string {
 		first = l.GetHolders()[i]
 	}
 	row[1] = cmp.Or(row[1], output.ModeName(first.GetMode()))
+	if first.GetGrant().GetCached() {
+		row[1] += cachedSuffix
+	}
 	row[4] = formatID(first.GetGrant().GetToken())
 	row[5] = output.Duration(first.GetAge())
 	row[6] = formatHolder(first.GetSessionId(), first.GetOwner(), first.GetMetadata(), first.GetSessionMetadata())
@@ -164,6 +170,9 @@ func printLock(w io.Writer, l *holdfastv1.Lock) error {
 				mode += " (implied)"
 			}
 			g := h.GetGrant()
+			if g.GetCached() {
+				mode += cachedSuffix
+			}
 			holder := withPrincipal(output.OwnerName(h.GetSessionId(), h.GetOwner()), h.GetPrincipal())
 			t.Row(holder, mode, output.GrantRef(g.GetId(), h.GetSessionId()), formatID(g.GetToken()),
 				fmt.Sprint(g.GetDepth()), output.Duration(h.GetAge()), output.Duration(g.GetExpiresIn()),

@@ -91,6 +91,9 @@ func (r *statsReport) totals(total *holdfastv1.LockStats, period time.Duration) 
 		f.mark(f.GetRefused()), f.mark(f.GetTimeouts()), f.mark(f.GetCancellations()), f.mark(f.GetDeadlocks()),
 		f.mark(f.GetExpirations()), f.mark(f.GetRevocations()))
 	fmt.Fprintf(r, "Waits:     %s\nHolds:     %s\n", f.durations(f.GetWaitTime()), f.durations(f.GetHoldTime()))
+	if f.GetCachedGrants() > 0 {
+		fmt.Fprintf(r, "Cached:    %s ended, not counted as holds\n", f.mark(f.GetCachedGrants()))
+	}
 }
 
 // list prints a table, unless it is empty.
@@ -124,6 +127,9 @@ func (r *statsReport) holder(h *holdfastv1.HolderStats, blocked ...string) []str
 	state := "ended"
 	if h.GetHolding() {
 		state = "holding"
+	}
+	if h.GetCached() {
+		state += cachedSuffix
 	}
 	// The description comes before the long ID, because `top` cuts lines at the edge of the terminal.
 	return slices.Concat([]string{r.name(h.GetNamespace(), h.GetName())}, blocked, []string{
