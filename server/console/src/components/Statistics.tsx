@@ -99,9 +99,22 @@ export function StatsPercentiles({ stats }: { stats: GetStatsResponse }) {
     count: qualified(activity, (a) => formatCount(a[field]?.count ?? 0)),
     stats: activity?.[field],
   });
+  // A cached grant covers many uses, so its length says nothing about theirs.
+  const cached = activity?.cachedGrants
+    ? [
+        {
+          label: "Cached grants, not timed",
+          count: qualified(activity, (a) => formatCount(a.cachedGrants)),
+          stats: undefined,
+        },
+      ]
+    : [];
   return (
     <Panel title="Percentiles" description="Of the waits and holds that ended in this period">
-      <DataTable columns={durationColumns} rows={[row("Wait time", "waitTime"), row("Hold time", "holdTime")]} />
+      <DataTable
+        columns={durationColumns}
+        rows={[row("Wait time", "waitTime"), row("Hold time", "holdTime"), ...cached]}
+      />
     </Panel>
   );
 }

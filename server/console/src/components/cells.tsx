@@ -61,16 +61,23 @@ export function ModeTag({ mode }: { mode: Mode }) {
   return MODES[mode] && <Tag title={humanize(Mode[mode])}>{MODES[mode]}</Tag>;
 }
 
+/** Marks a grant that its client can reuse, so that its age is not taken for the length of one use. */
+export function CachedTag({ cached }: { cached?: boolean }) {
+  return cached && <Tag title="The client keeps the grant between uses, and may be idle">Cached</Tag>;
+}
+
 const MAX_CLAIMS = 3;
 
 /** The locks of a grant or request, followed by its metadata. */
 export function Claims({
   claims = [],
   metadata = "",
+  cached,
   all,
 }: {
   claims?: Pick<Claim, "name" | "mode" | "take">[];
   metadata?: string;
+  cached?: boolean;
   all?: boolean;
 }) {
   const shown = all ? claims : claims.slice(0, MAX_CLAIMS);
@@ -80,6 +87,7 @@ export function Claims({
         <Group key={name === REDACTED ? `$${index}` : name} gap={6} wrap="nowrap">
           <LockLink name={name} />
           {take > 0 ? <Tag>{plural(take, "permit")}</Tag> : <ModeTag mode={mode} />}
+          <CachedTag cached={cached} />
         </Group>
       ))}
       {claims.length > shown.length && <div className="secondary">and {claims.length - shown.length} more</div>}
@@ -139,7 +147,11 @@ export function BlockerWho({ step }: { step: WaitStep }) {
 
 export function BlockerClaims({ step }: { step: WaitStep }) {
   return (
-    <Claims claims={step.claims.length > 0 ? step.claims : step.blocker && [step.blocker]} metadata={step.metadata} />
+    <Claims
+      claims={step.claims.length > 0 ? step.claims : step.blocker && [step.blocker]}
+      metadata={step.metadata}
+      cached={step.blocker?.cached}
+    />
   );
 }
 

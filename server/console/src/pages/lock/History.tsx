@@ -8,14 +8,14 @@ import { Empty, Loaded, Notice } from "@/components/states";
 import { TimeInput, useTimeParam } from "@/components/TimeInput";
 import { formatDuration, formatTime, humanize, NONE } from "@/lib/format";
 import { useNamespace } from "@/lib/location";
-import { intervalLength, intervalResult, intervalTone, isHold, Timeline } from "./Timeline";
+import { intervalLength, intervalResult, intervalTone, intervalVerb, Timeline } from "./Timeline";
 
 const columnsAt = (now: number): Column<HistoryInterval>[] => [
   { title: "Start", cell: ({ startTime, startEstimated }) => (startEstimated ? "about " : "") + formatTime(startTime) },
   { title: "End", cell: ({ endTime, result }) => (result === "unknown" ? "after " : "") + formatTime(endTime) },
   {
     title: "Duration",
-    cell: (interval) => `${isHold(interval) ? "Held" : "Waited"} ${formatDuration(intervalLength(interval, now))}`,
+    cell: (interval) => `${intervalVerb(interval)} ${formatDuration(intervalLength(interval, now))}`,
   },
   { title: "Client", cell: (interval) => <Who client={interval} /> },
   { title: "Locks", cell: ({ claims, metadata }) => <Claims claims={claims} metadata={metadata} /> },

@@ -113,7 +113,10 @@ function Holders({ lock }: { lock: Lock }) {
         }
         columns={[
           { title: "Holder", cell: (holder) => <Who client={holder} /> },
-          { title: "Holds", cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} /> },
+          {
+            title: "Holds",
+            cell: ({ grant, metadata }) => <Claims claims={grant?.claims} metadata={metadata} cached={grant?.cached} />,
+          },
           ...(lock.holders.some(slotsOf) ? [{ title: "Slots", cell: slotsOf }] : []),
           { title: "Held for", cell: ({ age }) => <Since age={age} /> },
           { title: "Expires in", cell: ({ grant }) => <Expiry grant={grant} /> },

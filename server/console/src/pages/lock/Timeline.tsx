@@ -3,13 +3,15 @@ import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import { type HistoryGap, type HistoryInterval, HistoryIntervalKind } from "@gen/history_pb";
 import { Group } from "@mantine/core";
 import { Fragment } from "react";
-import { Clipped, clientName } from "@/components/cells";
+import { CachedTag, Clipped, clientName } from "@/components/cells";
 import { Scroll, Tag, type Tone } from "@/components/layout";
 import { formatDuration, formatTime, humanize, millis } from "@/lib/format";
 
 const ORDINARY_RESULTS = ["", "released", "converted", "closed", "granted", "cancelled"];
 
-export const isHold = (interval: HistoryInterval) => interval.kind === HistoryIntervalKind.HOLD;
+const isHold = (interval: HistoryInterval) => interval.kind === HistoryIntervalKind.HOLD;
+export const intervalVerb = (interval: HistoryInterval) =>
+  interval.cached ? "Cached" : isHold(interval) ? "Held" : "Waited";
 export const intervalResult = (interval: HistoryInterval) =>
   humanize(interval.result || (isHold(interval) ? "still holding" : "still waiting"));
 
@@ -20,6 +22,7 @@ export const intervalLength = ({ startTime, endTime, duration }: HistoryInterval
 export function intervalTone(interval: HistoryInterval): Tone {
   if (interval.result === "unknown") return "neutral";
   if (!ORDINARY_RESULTS.includes(interval.result)) return "danger";
+  if (interval.cached) return "neutral";
   return isHold(interval) ? "info" : "warning";
 }
 
@@ -52,6 +55,7 @@ export function Timeline({ intervals, gaps, now, notBefore }: Props) {
       <div className="timeline" role="img" aria-label="Timeline of the holds and waits in the following table">
         <Group gap={4}>
           <Tag tone="info">Held</Tag>
+          {intervals.some(({ cached }) => cached) && <CachedTag cached />}
           <Tag tone="warning">Waited</Tag>
           <Tag tone="danger">Lost or failed</Tag>
         </Group>
@@ -75,8 +79,9 @@ export function Timeline({ intervals, gaps, now, notBefore }: Props) {
                     key={index}
                     className={isHold(interval) ? "timeline-hold" : "timeline-wait"}
                     data-tone={intervalTone(interval)}
+                    data-cached={interval.cached || undefined}
                     style={bar(interval)}
-                    title={`${formatTime(interval.startTime)}, ${formatDuration(intervalLength(interval, now))}: ${intervalResult(interval)}`}
+                    title={`${formatTime(interval.startTime)}, ${intervalVerb(interval).toLowerCase()} ${formatDuration(intervalLength(interval, now))}: ${intervalResult(interval)}`}
                   />
                 ))}
             </div>

@@ -1,7 +1,7 @@
 import type { LockSummary } from "@gen/browse_pb";
 import { Group } from "@mantine/core";
 import { Elapsed } from "@/components/Age";
-import { Clipped, clientName, LockLink, ModeTag } from "@/components/cells";
+import { CachedTag, Clipped, clientName, LockLink, ModeTag } from "@/components/cells";
 import type { Column } from "@/components/DataTable";
 import { Tag } from "@/components/layout";
 import { formatCount, formatPermits, NONE } from "@/lib/format";
@@ -14,6 +14,7 @@ export const summaryColumns: Column<LockSummary>[] = [
     cell: (lock) => (
       <Group gap={4} wrap="nowrap">
         {lock.permits > 0 ? <Tag>{formatPermits(lock)}</Tag> : <ModeTag mode={lock.mode} />}
+        <CachedTag cached={lock.oldestHolder?.grant?.cached} />
         {lock.tombstonesTotal > 0 && <Tag tone="warning">Still taken</Tag>}
         {lock.restricted && <Tag>Partly hidden</Tag>}
       </Group>

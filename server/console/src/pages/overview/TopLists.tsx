@@ -1,6 +1,6 @@
 import type { GetStatsResponse, HolderStats, LockStats } from "@gen/stats_pb";
-import { SimpleGrid } from "@mantine/core";
-import { Clipped, clientName, LockLink } from "@/components/cells";
+import { Group, SimpleGrid } from "@mantine/core";
+import { CachedTag, Clipped, clientName, LockLink } from "@/components/cells";
 import { type Column, DataTable } from "@/components/DataTable";
 import { Panel, Tag } from "@/components/layout";
 import { qualified } from "@/components/Statistics";
@@ -24,7 +24,10 @@ const holderColumn: Column<HolderStats> = {
   title: "Lock and holder",
   cell: (holder) => (
     <>
-      <LockLink name={holder.name} />
+      <Group gap={6} wrap="nowrap">
+        <LockLink name={holder.name} />
+        <CachedTag cached={holder.cached} />
+      </Group>
       <Clipped text={[clientName(holder), holder.principal].filter(Boolean).join(" · ")} secondary />
     </>
   ),

@@ -15,7 +15,12 @@ import { NamespaceContext } from "@/lib/location";
 import { NotFoundPage } from "@/shell/errors";
 
 const grantColumns: Column<HeldGrant>[] = [
-  { title: "Holds", cell: ({ holder }) => <Claims claims={holder?.grant?.claims} metadata={holder?.metadata} all /> },
+  {
+    title: "Holds",
+    cell: ({ holder }) => (
+      <Claims claims={holder?.grant?.claims} metadata={holder?.metadata} cached={holder?.grant?.cached} all />
+    ),
+  },
   { title: "Owner", cell: ({ holder }) => <Clipped text={holder?.owner ?? ""} /> },
   { title: "Held for", cell: ({ holder }) => <Since age={holder?.age} /> },
   { title: "Expires in", cell: ({ holder }) => <Expiry grant={holder?.grant} /> },
