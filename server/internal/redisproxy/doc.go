@@ -13,7 +13,8 @@
 //
 // A key without a remembered grant is guessed to be free, because a successful Acquire proves that it was. An
 // uncontended lock and its release therefore need no read. A run whose RPC would not confirm its guess, such as one
-// that only reads, is repeated after GetLock has filled the view.
+// that only reads, is repeated after GetLock has filled the view. A name with only cached grants is likewise free for
+// a run that acquires it, and taken for any other.
 //
 //	server.go         accepts and evicts connections
 //	conn.go           the commands of a connection: authentication, scripts and the handshake

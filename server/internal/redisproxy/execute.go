@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
-// maxRuns allows a read of every key, both before and after a conflict.
-const maxRuns = 2*maxKeys + 6
+// maxRuns allows a read of every key, both before and after a conflict, and a run that finds it cached.
+const maxRuns = 3*maxKeys + 6
 
 // The RPC of an effect has found that the view is out of date, and has changed nothing.
 var (
@@ -28,6 +28,10 @@ var (
 	errEnded    = errors.New("the grant has ended")
 	errOutdated = errors.New("the grant must be read again")
 )
+
+// errRecalling means that the node has given up waiting for the holder of a cached grant (HF-32.5). Another run would
+// only wait again.
+var errRecalling = errors.New("a cached grant is being recalled")
 
 // errNotShortened means that another renewal has intervened, or that the cluster is still being upgraded to a version
 // that can shorten a lease. After maxShortenings attempts, the lock is left to last longer than requested.
@@ -52,6 +56,10 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 			e, err = t.effect()
 		} else if _, isReply := errors.AsType[wire.Error](err); isReply {
 			err = cmp.Or(t.unverified(), err)
+		}
+		// A cached lock is free only for a run that acquires it, because that recalls the grant or finds it in use.
+		if _, isMissing := errors.AsType[*missingError](err); !isMissing && e.kind != acquires && known.takeCached() {
+			continue
 		}
 		// Only the RPC of an effect confirms a guess, and it does not confirm a TTL.
 		unconfirmed := guessed != "" && (err != nil || e.kind == noEffect || t.usedTTL)
@@ -79,6 +87,8 @@ func (c *conn) execute(ctx context.Context, run func(*transaction) (any, error))
 			for _, name := range e.names {
 				known[name] = entry{taken: true, unread: true}
 			}
+		case errors.Is(err, errRecalling):
+			return nil, wire.Errorf("%q cannot be locked at present: a client has cached it and does not respond (SUSPENDED)", e.names[0])
 		case errors.Is(err, errEnded), errors.Is(err, errOutdated):
 			clear(known)
 		case errors.Is(err, errNotShortened):
@@ -180,6 +190,8 @@ func (c *conn) acquire(ctx context.Context, e effect) error {
 		return err
 	case resp.GetOutcome() == v1.Outcome_OUTCOME_HELD:
 		return errHeld
+	case resp.GetRecalling():
+		return errRecalling
 	case resp.GetOutcome() == v1.Outcome_OUTCOME_SUSPENDED: // nobody else is doing the work (HF-4.14)
 		return wire.Errorf("%q cannot be locked at present: %s (SUSPENDED)", e.names[0], resp.GetDetail())
 	case resp.GetOutcome() != v1.Outcome_OUTCOME_GRANTED || resp.GetEnded() != v1.EndReason_END_REASON_UNSPECIFIED:

@@ -68,18 +68,23 @@ type entry struct {
 	taken bool
 	// unread means that an acquire has shown the name to be taken, but not by whom.
 	unread bool
+	// cached means that the name has cached grants. Only an acquire can tell whether they are in use.
+	cached bool
 	grant  *grant // nil unless a Redis client holds the name
 }
 
 // entryOf interprets the result of GetLock.
 func entryOf(resp *v1.GetLockResponse) entry {
 	lock := resp.GetLock()
-	e := entry{taken: lock.GetHoldersTotal() > 0 || lock.GetTombstonesTotal() > 0}
+	e := entry{taken: lock.GetHoldersTotal() > 0 && len(lock.GetHolders()) == 0 || lock.GetTombstonesTotal() > 0}
+	blockedBy := func(cached bool) { e.taken, e.cached = e.taken || !cached, e.cached || cached }
 	for _, step := range lock.GetCoveredBy() {
-		kind := step.GetBlocker().GetKind()
-		e.taken = e.taken || kind == v1.BlockerKind_BLOCKER_KIND_HOLDER || kind == v1.BlockerKind_BLOCKER_KIND_TOMBSTONE
+		if kind := step.GetBlocker().GetKind(); kind == v1.BlockerKind_BLOCKER_KIND_HOLDER || kind == v1.BlockerKind_BLOCKER_KIND_TOMBSTONE {
+			blockedBy(step.GetBlocker().GetCached())
+		}
 	}
 	for _, holder := range lock.GetHolders() {
+		blockedBy(holder.GetGrant().GetCached())
 		value, defaultTTL, ok := decodeMetadata(holder.GetMetadata())
 		g := holder.GetGrant()
 		if !ok || holder.GetImplied() || g.GetDeadlines().GetLeaseMs() == 0 || g.GetExpiresIn().AsDuration() <= 0 {

@@ -10,6 +10,16 @@ import (
 // view holds the entries that a command has obtained from the cluster, by lock name.
 type view map[string]entry
 
+// takeCached treats the names that have only cached grants as taken from now on, and reports whether there were any.
+func (v view) takeCached() (changed bool) {
+	for name, e := range v {
+		if e.cached && !e.taken {
+			v[name], changed = entry{taken: true}, true
+		}
+	}
+	return changed
+}
+
 // missingError abandons a run that needs a name which is not in its view.
 type missingError struct{ name string }
 
