@@ -321,7 +321,7 @@ func (v *verifier) checkOutcomeEvents() error {
 func wireFields(kind string, r model.Result) model.Result {
 	o := model.Result{At: r.At, Outcome: r.Outcome, Rejection: r.Rejection, Ended: r.Ended, First: r.First, Session: r.Session,
 		SessionDeadline: r.SessionDeadline, Grant: r.Grant}
-	o.Grant.Parents = nil // responses do not list them
+	o.Grant.Parents, o.Grant.WasCached = nil, false // responses do not have them
 	switch {
 	case o.Outcome == "REJECTED":
 		o.First = 0 // errors are not marked as replays

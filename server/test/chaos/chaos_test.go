@@ -47,7 +47,7 @@ func TestShortRound(t *testing.T) {
 	if err := Run(context.Background(), config); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	for _, want := range []string{"1 clusters in", "fenced register:", "audit records verified", "kill-leader"} {
+	for _, want := range []string{"1 clusters in", "fenced register:", "cached locks:", "audit records verified", "kill-leader"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("report does not contain %q:\n%s", want, &out)
 		}

@@ -35,12 +35,13 @@ const (
 
 // client runs the workloads of one client process through the public Go SDK.
 type client struct {
-	config   ClientConfig
-	reporter *reporter
-	stop     chan struct{}
-	token    string // empty on an open cluster
-	tls      *tls.Config
-	epoch    atomic.Uint32 // selects the simple locks
+	config    ClientConfig
+	reporter  *reporter
+	stop      chan struct{}
+	token     string // empty on an open cluster
+	tls       *tls.Config
+	epoch     atomic.Uint32 // selects the simple locks
+	namespace string        // empty for the default
 
 	mu      sync.Mutex
 	current *holdfast.Client
@@ -53,7 +54,6 @@ func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Wr
 	if err := c.loadCredentials(); err != nil {
 		return err
 	}
-	var wg sync.WaitGroup
 	go func() {
 		lines := bufio.NewScanner(in)
 		for lines.Scan() {
@@ -68,7 +68,24 @@ func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Wr
 		c.runCrowd(ctx)
 		return nil
 	}
-	for i, work := range []func(context.Context, *holdfast.Client) error{c.simpleLockStep, c.simpleLockStep, c.hierarchyStep, c.hierarchyStep, c.registerStep} {
+	caching := c.sibling()
+	caching.namespace = cachedNamespace
+	var wg sync.WaitGroup
+	wg.Go(func() { caching.run(ctx, caching.cachedStep, caching.cachedStep) })
+	c.run(ctx, c.simpleLockStep, c.simpleLockStep, c.hierarchyStep, c.hierarchyStep, c.registerStep)
+	wg.Wait()
+	return nil
+}
+
+// sibling returns a client of the same process that has its own SDK client.
+func (c *client) sibling() *client {
+	return &client{config: c.config, reporter: c.reporter, stop: c.stop, token: c.token, tls: c.tls}
+}
+
+// run repeats each step in its own goroutine until the client is stopped, and then closes the SDK client.
+func (c *client) run(ctx context.Context, steps ...func(context.Context, *holdfast.Client) error) {
+	var wg sync.WaitGroup
+	for i, work := range steps {
 		wg.Go(func() { c.repeat(ctx, i, work) })
 	}
 	wg.Wait()
@@ -77,7 +94,6 @@ func RunClient(ctx context.Context, config ClientConfig, in io.Reader, out io.Wr
 	if current := c.sdkClient(); current != nil {
 		_ = current.Close(ctx, holdfast.ReleaseLocks()) // on failure the session expires
 	}
-	return nil
 }
 
 // sdkClient returns the current SDK client, creating one if needed. It returns nil on failure.
@@ -99,6 +115,9 @@ func (c *client) sdkClient() *holdfast.Client {
 
 func (c *client) newClient() (*holdfast.Client, error) {
 	options := []holdfast.Option{holdfast.Endpoints(c.config.Endpoints...), holdfast.WithTTL(ttl), holdfast.WithTransport(c.newRecorder)}
+	if c.namespace != "" {
+		options = append(options, holdfast.WithNamespace(c.namespace))
+	}
 	if c.token != "" {
 		options = append(options, holdfast.WithAuthToken(c.token))
 	}

@@ -101,7 +101,7 @@ func (c *client) deadlockStorm(ctx context.Context, n int) {
 // until the process exits, which it does when runCrowd returns.
 func (c *client) runCrowd(ctx context.Context) {
 	for i := range c.config.Crowd {
-		member := &client{config: c.config, reporter: c.reporter, stop: c.stop, token: c.token, tls: c.tls}
+		member := c.sibling()
 		name := fmt.Sprintf("crowd-%s-%d", c.config.Name, i)
 		go member.repeat(ctx, i, func(ctx context.Context, sdk *holdfast.Client) error {
 			for {

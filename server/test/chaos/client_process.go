@@ -20,10 +20,11 @@ type clientProcess struct {
 	in   io.WriteCloser
 	done chan struct{} // closed after the process has exited and its output has been read
 
-	mu     sync.Mutex
-	calls  map[int]message
-	events []outcomeEvent
-	uses   []registerUse
+	mu       sync.Mutex
+	calls    map[int]message
+	events   []outcomeEvent
+	uses     []registerUse
+	lockUses []lockUse
 }
 
 func (r *round) startClient(name string, args ...string) error {
@@ -75,6 +76,8 @@ func (c *clientProcess) record(m message) {
 		c.events = append(c.events, *m.Event)
 	case m.Use != nil:
 		c.uses = append(c.uses, *m.Use)
+	case m.LockUse != nil:
+		c.lockUses = append(c.lockUses, *m.LockUse)
 	default:
 		c.calls[m.ID] = m
 	}

@@ -110,7 +110,7 @@ func batchCommands(r *v1.ExecuteRequest) (all []model.Command) {
 func acquireCommand(r *v1.AcquireRequest) model.Command {
 	c := model.Command{Kind: "Acquire", Request: r.GetRequestId(), Owner: r.GetOwner(), Wait: millis(r.GetWait()),
 		Lease: millis(r.GetLease()), MaxHold: millis(r.GetMaxHold()), LockDelay: millis(r.GetLockDelay()),
-		MinHold: millis(r.GetMinHold()), NotifyContention: r.GetNotifyContention(),
+		MinHold: millis(r.GetMinHold()), NotifyContention: r.GetNotifyContention(), Cached: r.GetCached(),
 		Priority: r.GetPriority(), Metadata: r.GetMetadata(), NoReentry: r.Reentrant != nil && !r.GetReentrant(),
 		ReleaseOwner: r.GetOnDeadlock() == v1.DeadlockAction_DEADLOCK_ACTION_RELEASE_OWNER,
 		Parents:      parentsOf(r.GetParents()), Enclosing: parentsOf(r.GetEnclosing())}
@@ -207,7 +207,7 @@ func observeBatch(r *v1.ExecuteResponse, commands []model.Command) (all []observ
 }
 
 func grantOf(g *v1.Grant) model.GrantInfo {
-	info := model.GrantInfo{ID: g.GetId(), Token: g.GetToken(), Depth: g.GetDepth(),
+	info := model.GrantInfo{ID: g.GetId(), Token: g.GetToken(), Depth: g.GetDepth(), Cached: g.GetCached(),
 		SessionDeadline: g.GetDeadlines().GetSessionMs(), LeaseDeadline: g.GetDeadlines().GetLeaseMs(), MaxHoldDeadline: g.GetDeadlines().GetMaxHoldMs()}
 	for _, c := range g.GetClaims() {
 		info.Claims = append(info.Claims, claimOf(c))

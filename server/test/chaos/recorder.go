@@ -39,6 +39,7 @@ type message struct {
 	Returned  bool          // the call has returned and Attempts holds its results
 	Event     *outcomeEvent // an outcome received on the Events stream
 	Use       *registerUse  // a completed use of the registers
+	LockUse   *lockUse      // a completed use of a lock in cachedNamespace
 	Violation string        // a violation detected by the client
 }
 

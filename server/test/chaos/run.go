@@ -111,6 +111,9 @@ func Run(ctx context.Context, config Config) error {
 	if t.simpleOps == 0 && ctx.Err() == nil {
 		return errors.New("no operations were checked for linearizability")
 	}
+	if t.hits == 0 && config.Duration >= time.Minute && ctx.Err() == nil { // a slow machine may fit none into a shorter run
+		return errors.New("no cached grant was reused")
+	}
 	if !keep {
 		err = os.RemoveAll(config.Dir)
 	}
@@ -202,7 +205,7 @@ type totals struct {
 	coverage    *failpointCoverage // nil if the server was built without failpoints
 
 	rounds, leaderChanges, simpleOps int
-	auditRecords                     int
+	auditRecords, lockUses, hits     int
 	sum                              check.Summary
 	faults                           map[string]*faultStats
 	effects                          map[string]int
@@ -235,6 +238,7 @@ func (t *totals) add(r *round, v roundResult) {
 	t.rounds++
 	t.leaderChanges += v.leaderChanges
 	t.simpleOps += v.simpleOps
+	t.lockUses, t.hits = t.lockUses+v.lockUses, t.hits+v.hits
 	t.auditRecords += v.auditRecords
 	addSummary(&t.sum, v.summary)
 	for name, n := range r.effects {
@@ -295,6 +299,7 @@ func (t *totals) print() {
 		"%d outcome events\n", s.Entries, s.Commands, s.Completed, s.Unknown, s.Resolved, s.NotDone, s.OutcomeEvents)
 	fmt.Fprintf(out, "%d grants, %d leases expired, %d deadlocks; %d operations also checked by Porcupine\n", s.Grants, s.Expired,
 		s.Deadlocks, t.simpleOps)
+	fmt.Fprintf(out, "cached locks:     %d uses checked, %d of them without a request\n", t.lockUses, t.hits)
 	fmt.Fprintf(out, "fenced register:  %d writes, %d lost, %d stale, %d accesses rejected\n", t.fenced.writes,
 		t.fenced.lost, t.fenced.stale, t.fenced.rejected)
 	fmt.Fprintf(out, "without fencing:  %d writes, %d lost, %d stale\n", t.unfenced.writes, t.unfenced.lost, t.unfenced.stale)

@@ -62,7 +62,7 @@ func (r *round) setUpSecurity(setup *devcluster.Config) error {
 	return err
 }
 
-// authorizeClients creates a token that may only use locks, and audits everything that it does.
+// authorizeClients creates a token that may only use locks, and audits everything that it does in the default namespace.
 func (r *round) authorizeClients(ctx context.Context) error {
 	if r.config.Insecure {
 		return nil
@@ -70,7 +70,7 @@ func (r *round) authorizeClients(ctx context.Context) error {
 	client := holdfastv1connect.NewAuthServiceClient(r.cluster.AdminClient(), r.node(0).ClientURL)
 	_, err := client.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: &v1.Policy{
 		Roles: []*v1.Role{{Name: "worker", Subjects: []string{clientPrincipal, "token:" + tenantName},
-			Rules: []*v1.Rule{{Actions: []string{"lock"}, Namespace: "default"}}}},
+			Rules: []*v1.Rule{{Actions: []string{"lock"}, Namespace: "default"}, {Actions: []string{"lock"}, Namespace: cachedNamespace}}}},
 		Audit: []*v1.AuditRule{{Namespace: "default"}},
 	}})
 	if err != nil {

@@ -18,17 +18,19 @@ import (
 
 // roundResult summarizes the verified history of a round.
 type roundResult struct {
-	summary       check.Summary
-	simpleOps     int // operations checked by Porcupine
-	leaderChanges int
-	auditRecords  int
-	attempts      []check.Attempt
+	summary        check.Summary
+	simpleOps      int // operations checked by Porcupine
+	lockUses, hits int
+	leaderChanges  int
+	auditRecords   int
+	attempts       []check.Attempt
 }
 
 // finish stops all processes and records what the final checks find. It reports whether the round got
 // as far as the verification of its history.
 func (r *round) finish() (v roundResult, ok bool) {
 	defer r.checkFencing()
+	defer func() { v.lockUses, v.hits = r.checkLockUses() }()
 	committed := r.quiesce()
 	if r.failed() {
 		return v, false
@@ -41,6 +43,15 @@ func (r *round) finish() (v roundResult, ok bool) {
 		r.violationf("%v", err)
 	}
 	return v, true
+}
+
+func (r *round) checkLockUses() (checked, reused int) {
+	uses := r.lockUses()
+	reused, err := checkUses(uses)
+	if err != nil {
+		r.violationf("%v", err)
+	}
+	return len(uses), reused
 }
 
 func (r *round) checkFencing() {
