@@ -7,9 +7,11 @@ ignore ./workers
 
 require (
 	connectrpc.com/connect v1.21.1
+	github.com/bsm/redislock v0.10.0
 	github.com/go-zookeeper/zk v1.0.4
 	github.com/holdfast-dev/holdfast/proto v0.0.0
 	github.com/holdfast-dev/holdfast/sdk-go v0.0.0
+	github.com/redis/go-redis/v9 v9.24.1
 	github.com/redis/rueidis v1.0.80
 	go.etcd.io/etcd/api/v3 v3.7.5
 	go.etcd.io/etcd/client/v3 v3.7.5
@@ -41,6 +43,7 @@ require (
 	go.opentelemetry.io/otel/log v1.48.0 // indirect
 	go.opentelemetry.io/otel/metric v1.48.0 // indirect
 	go.opentelemetry.io/otel/trace v1.48.0 // indirect
+	go.uber.org/atomic v1.12.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	golang.org/x/image v0.30.0 // indirect
 	golang.org/x/net v0.64.0 // indirect

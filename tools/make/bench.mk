@@ -3,7 +3,7 @@
 BENCH := GOWORK=off go -C conformance/bench
 COUNT ?= 6
 
-SECTIONS ?= callers clients contended interfaces quota saturation latency failover durability memory sessions crowd overload shards $(if $(AGAINST),revision)
+SECTIONS ?= callers clients contended interfaces quota cached saturation latency failover durability memory sessions crowd overload shards $(if $(AGAINST),revision)
 
 BENCH_OPTIONS := $(if $(AGAINST),-against '$(AGAINST)') $(if $(TRIALS),-trials $(TRIALS)) \
 	$(if $(INTERFACES),-interfaces '$(INTERFACES)') $(if $(OPERATIONS),-operations '$(OPERATIONS)')
@@ -11,12 +11,15 @@ BENCH_OPTIONS := $(if $(AGAINST),-against '$(AGAINST)') $(if $(TRIALS),-trials $
 # Only what the selected sections need is built or installed.
 BENCH_NEEDS := .bin/bench $(if $(SECTIONS),build) \
 	$(if $(filter callers clients contended interfaces quota failover memory overload,$(SECTIONS)),bench-programs) \
-	$(if $(filter interfaces failover,$(SECTIONS)),bench-python bench-java bench-ts) \
+	$(if $(filter cached,$(SECTIONS)),bench-redis) \
+	$(if $(filter interfaces cached failover,$(SECTIONS)),bench-python bench-java bench-ts) \
 	$(if $(filter revision,$(SECTIONS)),.bin/holdfast-against)
 
-.PHONY: bench-programs
-bench-programs: .bin/etcd
+.PHONY: bench-programs bench-redis
+bench-redis:
 	@$(REQUIRE) redis-server debian redis-server
+
+bench-programs: .bin/etcd bench-redis
 	@$(REQUIRE) /usr/share/zookeeper/bin/zkServer.sh debian zookeeper
 
 # The workers of the other languages, with their peers' clients.

@@ -1,4 +1,4 @@
-// Package catalog lists what the interfaces section measures: the operations, and the interfaces that offer them.
+// Package catalog lists what the interfaces and cached sections measure: the operations, and the interfaces that offer them.
 package catalog
 
 import (
@@ -66,6 +66,7 @@ const (
 	Proxy
 	Etcd
 	ZooKeeper
+	Redis
 )
 
 // Interface is a way to use a lock service. Its name is "LANGUAGE, FLAVOR", and the flavor is the worker's argument.

@@ -60,11 +60,8 @@ func languageTable(s results.Section, interfaces []catalog.Interface) string {
 
 // speedup emphasizes a ratio by which the peer wins.
 func speedup(ratio float64) string {
-	switch {
-	case math.IsNaN(ratio):
+	if math.IsNaN(ratio) {
 		return ""
-	case ratio < 1:
-		return "**" + number(ratio) + "×**"
 	}
-	return number(ratio) + "×"
+	return boldIf(ratio < 1, number(ratio)+"×")
 }

@@ -116,6 +116,30 @@ func TestTablesShowWhereAPeerWins(t *testing.T) {
 	}
 }
 
+func TestCachedTableShowsMissedTargets(t *testing.T) {
+	var s results.Section
+	for series, rate := range map[string]float64{"Go, cached": 500_000, "Go, SDK": 700, "Go, redislock": 10_000, "Python, cached": 80_000, "Python, redis-py": 4000} {
+		s.AddOperation("hot", series, 1, results.Values{results.Uses: rate})
+	}
+	for _, wait := range []float64{3, 25} {
+		s.AddOperation("visited", "Go, cached", 64, results.Values{results.Uses: 60_000, results.AcquireMax: wait, results.Visits: 4})
+	}
+	s.AddOperation("visited", "Go, redislock", 64, results.Values{results.Uses: 10_000})
+	s.AddOperation("fresh", "Go, cached", 1, results.Values{results.Uses: 630})
+	s.AddOperation("fresh", "Go, SDK", 1, results.Values{results.Uses: 700})
+	text := page{sections: map[string]results.Section{"cached": s}}.Cached()
+	for _, want := range []string{
+		"| One hot key | Go | 1 | 500,000 | 700 | 10,000 | **50×** | 100× Redis |  |",
+		"|  | Python | 1 | 80,000 |  | 4,000 | 20× | 10× Redis |  |",
+		"| Go | 64 | 60,000 |  | 10,000 | 6× | 5× Redis | **25** (n = 8) |",
+		"| Keys that never repeat | Go | 1 | 630 | 700 |  | 0.9× | 0.8× uncached |  |",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the table lacks %q:\n%s", want, text)
+		}
+	}
+}
+
 func TestPublishedPageMatchesItsData(t *testing.T) {
 	const published = "../../../../docs/benchmarks"
 	dir := t.TempDir()

@@ -65,6 +65,8 @@ const (
 	LostSessions Metric = "lost_sessions"
 	StepTime     Metric = "us_per_step" // elapsed time divided by the steps of all callers
 	StepCPU      Metric = "client_us_per_step"
+	Uses         Metric = "uses_per_second" // a use is an acquire and its release
+	Visits       Metric = "visits"
 	PeakRSS      Metric = "peak_rss_mib"
 	Cycles       Metric = "cycles_per_second"
 	ResolveP50   Metric = "resolve_p50_ms"
@@ -79,7 +81,7 @@ type Values map[Metric]float64
 // Sample is one round of one point.
 type Sample struct {
 	Series    string `json:"series"`
-	Operation string `json:"operation,omitempty"` // only in the interfaces section
+	Operation string `json:"operation,omitempty"` // only in the interfaces and cached sections
 	X         int    `json:"x"`                   // what the section varies, such as the number of callers
 	Values    Values `json:"values"`
 }

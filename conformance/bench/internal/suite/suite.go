@@ -28,6 +28,7 @@ var sections = map[string]func(*Suite, context.Context) error{
 	"sessions":   (*Suite).sessions,
 	"overload":   (*Suite).overload,
 	"interfaces": (*Suite).interfaces,
+	"cached":     (*Suite).cached,
 	"quota":      (*Suite).quota,
 	"crowd":      (*Suite).crowd,
 	"shards":     (*Suite).shards,
@@ -61,7 +62,7 @@ type Suite struct {
 	Smoke   bool          // use small loads
 	Trials  int           // of each fault in the failover section
 	Crowd   int           // clients in the crowd section
-	// Interfaces and Operations select the parts of the interfaces and failover sections.
+	// Interfaces and Operations select the parts of the interfaces, cached and failover sections.
 	Interfaces, Operations *regexp.Regexp
 
 	section   *results.Section

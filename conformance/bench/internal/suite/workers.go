@@ -34,10 +34,11 @@ type reply struct {
 	elapsed, cpu time.Duration
 }
 
-func (s *Suite) startWorker(i catalog.Interface, endpoints []string) (workerProcess, error) {
+func (s *Suite) startWorker(i catalog.Interface, endpoints []string, env ...string) (workerProcess, error) {
 	command := workerCommands[i.Language()]
 	p, err := proc.Start(proc.Command{Name: i.Name, Path: command[0], Pipes: true, LogFile: filepath.Join(s.Dir, i.Name+".log"),
-		Args: slices.Concat(command[1:], []string{i.Flavor(), strings.Join(endpoints, ",")}), Env: []string{"PYTHONPATH=" + CacheDir + "/python"}})
+		Args: slices.Concat(command[1:], []string{i.Flavor(), strings.Join(endpoints, ",")}),
+		Env:  append(env, "PYTHONPATH="+CacheDir+"/python")})
 	return workerProcess{i, p}, err
 }
 

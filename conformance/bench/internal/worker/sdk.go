@@ -10,19 +10,27 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 )
 
-type sdkClient struct{ *holdfast.Client }
+type sdkClient struct {
+	*holdfast.Client
+	options []holdfast.AcquireOption // of plain locks
+}
 
 func newSDKClient(_ context.Context, endpoints []string) (client, error) {
 	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
-	return sdkClient{c}, err
+	return sdkClient{Client: c}, err
+}
+
+func newCachedClient(_ context.Context, endpoints []string) (client, error) {
+	c, err := holdfast.New(holdfast.Endpoints(endpoints...))
+	return sdkClient{c, []holdfast.AcquireOption{holdfast.WithCached()}}, err
 }
 
 func (c sdkClient) lock(r request, name string) holdfast.Lockable {
 	switch r.operation {
 	case catalog.Reentry:
 		return c.ReentrantLock(name)
-	case catalog.Shared:
-		return c.Lock(name).Shared()
+	case catalog.Shared, catalog.Read:
+		return c.Lock(name, c.options...).Shared()
 	case catalog.Semaphore:
 		return c.Semaphore(name, permits)
 	case catalog.Multi:
@@ -32,7 +40,7 @@ func (c sdkClient) lock(r request, name string) holdfast.Lockable {
 		}
 		return c.All(locks...)
 	}
-	return c.Lock(name)
+	return c.Lock(name, c.options...)
 }
 
 func (c sdkClient) acquire(ctx context.Context, r request, name string) (context.Context, load.Release, error) {

@@ -1,5 +1,6 @@
-// Package worker is the Go worker of the interfaces section, whose protocol ../../workers/README.md defines. It also has
-// the clients of the crowd section. Both run in child processes, so that their CPU time and open files are their own.
+// Package worker is the Go worker of the interfaces and cached sections, whose protocol ../../workers/README.md defines.
+// It also has the clients of the crowd section. Both run in child processes, so that their CPU time and open files
+// are their own.
 package worker
 
 import (
@@ -46,6 +47,7 @@ type client interface {
 
 var flavors = map[string]func(ctx context.Context, endpoints []string) (client, error){
 	"SDK": newSDKClient, "HTTP": newHTTPClient, "CLI": newCLIClient, "etcd": newEtcdClient,
+	"cached": newCachedClient, "redislock": newRedislockClient,
 }
 
 // Serve answers requests until the input ends or an operation fails.
@@ -99,6 +101,13 @@ func (s *sample) run(ctx context.Context, c client) (err error) {
 	switch s.operation {
 	case catalog.Lock:
 		return s.repeat(s.size, func(i int) error { return s.cycle(ctx, c, s.child(i)) })
+	case catalog.Hot, catalog.Read:
+		return s.repeat(s.size, func(int) error { return s.cycle(ctx, c, s.name) })
+	case catalog.Zipf:
+		names := s.zipfNames()
+		return s.repeat(1, func(int) error { return s.cycle(ctx, c, names[s.steps.Load()%zipfDraws]) })
+	case catalog.Fresh:
+		return s.repeat(1, func(int) error { return s.cycle(ctx, c, s.child(int(s.steps.Load()))) })
 	case catalog.Handoff, catalog.Election:
 		for range s.size {
 			if _, err := s.another(ctx); err != nil {

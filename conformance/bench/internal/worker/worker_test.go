@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/conformance/bench/internal/catalog"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
 )
 
@@ -39,6 +40,7 @@ func TestServeCountsOnlyMeasuredSteps(t *testing.T) {
 	for line, want := range map[string][3]int64{ // steps, acquires and releases
 		"lock 4 0 a": {4, 4, 4}, "handoff 2 0 a": {2, 4, 4}, "reentry 3 0 a": {1, 4, 4}, "shared 3 0 a": {1, 5, 5},
 		"list 3 0 a": {1, 0, 0}, "close 50 1000 a": {1, 50, 0}, "reconnect 0 0 a": {},
+		"hot 4 0 a": {4, 4, 4}, "read 1 0 a": {1, 1, 1}, "zipf 15 0 a": {1, 1, 1}, "fresh 1 0 a": {1, 1, 1},
 	} {
 		var f fakeClient
 		out, err := f.serve(t, line)
@@ -58,5 +60,24 @@ func TestServeReportsNothingAfterAFailure(t *testing.T) {
 		if out, err := f.serve(t, line); out != "" || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %q and %v, want only an error with %q", line, out, err, want)
 		}
+	}
+}
+
+func TestZipfKeysAreSkewedAndBelongToOneProcess(t *testing.T) {
+	owners, draws := map[string]int{}, map[string]int{}
+	for process := range catalog.Fleet {
+		for _, name := range (request{size: process, name: "a"}).zipfNames() {
+			if owner, ok := owners[name]; ok && owner != process {
+				t.Fatalf("processes %d and %d both use %s", owner, process, name)
+			}
+			owners[name] = process
+			draws[name]++
+		}
+	}
+	if len(owners) < catalog.ZipfKeys*9/10 || len(owners) > catalog.ZipfKeys {
+		t.Errorf("%d keys are used, want nearly %d", len(owners), catalog.ZipfKeys)
+	}
+	if ratio := float64(draws["a/0"]) / float64(draws["a/16"]); ratio < 13 || ratio > 21 {
+		t.Errorf("key 0 is drawn %.1f times as often as key 16, want about 17", ratio)
 	}
 }

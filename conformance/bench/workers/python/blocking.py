@@ -44,6 +44,8 @@ def _run(s: Sample, client: Client, connect: Callable[[], Client], cleanups: Exi
     match s.operation:
         case "lock":
             _repeat(s, s.size, lambda i: cycle(client, s.children[i]))
+        case "hot":
+            _repeat(s, s.size, lambda _: cycle(client, s.name))
         case "handoff" | "election":
             others = [another() for _ in range(s.size)]
             _repeat(s, s.size, lambda i: cycle(others[i], s.name))

@@ -76,6 +76,11 @@ class Sdk(Client):
         self._client.close(release=True)
 
 
+class CachedSdk(Sdk):
+    def lock(self, s: Sample, name: str) -> AbstractContextManager[object]:
+        return self._client.lock(name, cached=True)
+
+
 class Http(Client):
     def __init__(self, endpoints: list[str]) -> None:
         self._address = endpoints[0].removeprefix("http://")
@@ -109,7 +114,9 @@ class RedisPy(Client):
         self._client = redis.Redis.from_url(f"redis://{endpoints[0]}", max_connections=1024)
 
     def lock(self, s: Sample, name: str) -> AbstractContextManager[object]:
-        lock: AbstractContextManager[object] = self._client.lock(name, timeout=30, sleep=0.001)
+        # The many waiters of a hot key would slow its holder down by polling more often.
+        sleep = 0.01 if s.operation == "hot" else 0.001
+        lock: AbstractContextManager[object] = self._client.lock(name, timeout=30, sleep=sleep)
         return lock
 
     def close(self) -> None:
@@ -167,6 +174,7 @@ class Kazoo(Client):
 
 FLAVORS: dict[str, Callable[[list[str]], Client]] = {
     "blocking": Sdk,
+    "cached": CachedSdk,
     "HTTP": Http,
     "redis-py": RedisPy,
     "kazoo": Kazoo,

@@ -3,6 +3,8 @@ import { on, once } from "node:events";
 import { Agent, request } from "node:http";
 
 import { Etcd3 } from "etcd3";
+import { Redis } from "ioredis";
+import { Mutex } from "redis-semaphore";
 
 import { createClient } from "../../../../../sdk-ts/dist/esm/index.js";
 
@@ -32,7 +34,7 @@ export interface Client {
   close(): Promise<void> | void;
 }
 
-function sdk(endpoints: string[]): Client {
+function sdk(endpoints: string[], cached = false): Client {
   const client = createClient({ endpoints });
   const kept: unknown[] = [];
   const lock = (r: Request, name: string) => {
@@ -46,7 +48,7 @@ function sdk(endpoints: string[]): Client {
       case "semaphore":
         return client.semaphore(name, { permits: PERMITS });
       default:
-        return client.lock(name);
+        return cached ? client.lock(name, { cached }) : client.lock(name);
     }
   };
   return {
@@ -136,4 +138,24 @@ function etcd3(endpoints: string[]): Client {
   };
 }
 
-export const flavors: Record<string, (endpoints: string[]) => Client> = { SDK: sdk, HTTP: http, etcd3 };
+/** A waiter polls every 10 ms, which is the library's default. */
+function redisSemaphore(endpoints: string[]): Client {
+  const redis = new Redis(`redis://${endpoints[0]}`);
+  return {
+    async using(_, name, body) {
+      const mutex = new Mutex(redis, name, { acquireTimeout: 60_000 });
+      await mutex.acquire();
+      await body();
+      await mutex.release();
+    },
+    close: () => redis.disconnect(),
+  };
+}
+
+export const flavors: Record<string, (endpoints: string[]) => Client> = {
+  SDK: sdk,
+  cached: (endpoints) => sdk(endpoints, true),
+  HTTP: http,
+  etcd3,
+  "redis-semaphore": redisSemaphore,
+};

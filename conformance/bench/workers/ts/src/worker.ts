@@ -38,6 +38,8 @@ async function run(r: Request, windowMs: number, client: Client, cleanups: (() =
   switch (r.operation) {
     case "lock":
       return await repeat(windowMs, size, (i) => cycle(client, r.children[i]));
+    case "hot":
+      return await repeat(windowMs, size, () => cycle());
     case "handoff":
     case "election": {
       const others = await times(size, another);

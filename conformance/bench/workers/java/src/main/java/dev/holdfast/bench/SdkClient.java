@@ -1,5 +1,6 @@
 package dev.holdfast.bench;
 
+import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
 import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
@@ -10,12 +11,16 @@ import java.util.concurrent.CompletableFuture;
 
 /** The SDK. Watches, listings and closing always block, because they have no form with futures. */
 final class SdkClient implements Client {
+  private static final AcquireOptions CACHED = AcquireOptions.defaults().cached(true);
+
   private final HoldfastClient client;
   private final boolean futures;
+  private final boolean cached;
 
-  SdkClient(String[] endpoints, boolean futures) {
+  SdkClient(String[] endpoints, String flavor) {
     this.client = Holdfast.connect(endpoints);
-    this.futures = futures;
+    this.futures = flavor.equals("futures");
+    this.cached = flavor.equals("cached");
   }
 
   private Lockable lock(Request request, String name) {
@@ -24,7 +29,7 @@ final class SdkClient implements Client {
       case "shared" -> client.lock(name).shared();
       case "multi" -> client.lockAll(request.children().toArray(String[]::new));
       case "semaphore" -> client.semaphore(name, Request.PERMITS);
-      default -> client.lock(name);
+      default -> cached ? client.lock(name).with(CACHED) : client.lock(name);
     };
   }
 

@@ -39,9 +39,10 @@ public final class Worker {
 
   public static void main(String[] args) throws Exception {
     Supplier<Client> connect = switch (args[0]) {
-      case "blocking", "futures" -> () -> new SdkClient(args[1].split(","), args[0].equals("futures"));
+      case "blocking", "futures", "cached" -> () -> new SdkClient(args[1].split(","), args[0]);
       case "HTTP" -> () -> new HttpClient(args[1]);
       case "Curator" -> () -> new CuratorClient(args[1]);
+      case "Redisson" -> () -> new RedissonClient(args[1]);
       default -> throw new IllegalArgumentException("unknown flavor " + args[0]);
     };
     Client client = connect.get();
@@ -70,6 +71,7 @@ public final class Worker {
     String name = request.name();
     return switch (request.operation()) {
       case "lock" -> repeat(request.size(), i -> client.cycle(request, request.children().get(i)));
+      case "hot" -> repeat(request.size(), i -> client.cycle(request, name));
       case "handoff", "election" -> {
         List<Client> others = new ArrayList<>();
         while (others.size() < request.size()) {
