@@ -7,7 +7,7 @@ test("a cached grant is marked, and is not timed as a hold", async ({ page, clus
   const { grant } = await acquire("account", { cached: true });
   await cluster.call("LockService/Release", { sessionId, grantId: grant.id, requestId: 1000 }, "worker");
   await acquire("account", { cached: true });
-  await acquire("report");
+  await acquire("report", { owner: "other" }); // an acquire by the same owner would clear the mark
 
   await signIn("operator", "?ns=caching");
   const longest = panel(page, "Longest holders").locator("tbody tr");
