@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from conftest import fails_with
+from conftest import eventually, fails_with, in_thread, local_waiters, waiters
 from holdfast import Client, Reason
 from holdfast._runtime.clock import system_clock
 from holdfast._session.events import EventListener
@@ -63,3 +63,36 @@ def test_acquire_fails_if_its_session_held_locks(frozen: Client, other: Client, 
     other.admin.revoke_session(handle.session_id)
     with fails_with(Reason.SESSION_EXPIRED):
         frozen.lock(f"{name}-next").acquire()
+
+
+@pytest.mark.usefixtures("unhurried_cache")
+def test_local_waiters_follow_to_the_new_session(frozen: Client, other: Client, name: str) -> None:
+    before, lock = frozen.session_id(), frozen.lock(name, cached=True)
+    (session,) = frozen._core.sessions
+    other.admin.revoke_session(before)
+    submit, sent = session.batcher.submit, []
+
+    def use() -> int:
+        with lock as handle:
+            return handle.session_id
+
+    session.batcher.submit = lambda op, **_: sent.append(op)  # The others queue behind the first.
+    results = [in_thread(use) for _ in range(3)]
+    eventually(lambda: local_waiters(frozen) == 2 and len(sent) == 1)
+    with session.lock:
+        session.batcher.submit = submit
+        submit(sent[0])
+    assert before not in [result() for result in results]
+
+
+@pytest.mark.usefixtures("unhurried_cache")
+def test_local_waiters_fail_with_a_queued_request(client: Client, other: Client, name: str) -> None:
+    with other.lock(name):
+        results = [in_thread(client.lock(name, cached=True).acquire) for _ in range(2)]
+        eventually(lambda: (local_waiters(client), waiters(other, name)) == (1, 1))
+        (session,) = client._core.sessions
+        eventually(lambda: any(op.waiting for op in session.batcher.outstanding()))
+        other.admin.revoke_session(session.id)
+        for result in results:
+            with fails_with(Reason.SESSION_EXPIRED):
+                result()

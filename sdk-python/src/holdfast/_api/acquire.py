@@ -120,7 +120,7 @@ async def _acquire_across_sessions(
             waiting = moved and isinstance(e, UnavailableError) and time.monotonic() < deadline
             if ended_by_move(e) or waiting:
                 moved = True
-            elif not reopened and _found_idle_session_ended(state.op, e):
+            elif not reopened and _found_idle_session_ended(state, e):
                 reopened = True
             else:
                 raise
@@ -129,13 +129,19 @@ async def _acquire_across_sessions(
                 raise
 
 
-def _found_idle_session_ended(op: Op | None, e: HoldfastError) -> bool:
+def _found_idle_session_ended(state: HandleState, e: HoldfastError) -> bool:
     """Report whether an acquire failed only because it was sent to a session that held nothing.
 
     A request that takes effect renews its session. If the session ends soon after an unanswered
     request, the request therefore has left no minimum hold for a second one to run into.
     """
-    if e.reason is not Reason.SESSION_EXPIRED or op is None or op.owner is None or op.waiting:
+    if e.reason is not Reason.SESSION_EXPIRED:
+        return False
+    op = state.op
+    if op is None and state.ticket is not None:  # A local waiter follows the request ahead of it.
+        session = session_of(state.ticket)
+        return not (session.ended_with_locks or session.ended_with_waits)
+    if op is None or op.owner is None or op.waiting:
         return False
     session = session_of(op.owner)
     return not session.ended_with_locks and session.clock() - op.created_at < session.ttl // 2

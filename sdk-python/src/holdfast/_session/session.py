@@ -38,7 +38,7 @@ from .keepalive import KeepAlive
 from .orphans import OrphanReaper
 from .outcome import OutcomeHandler
 from .slow_waits import warn_about_slow_waits
-from .state import HandleState, Hold, OpKind, OwnerState
+from .state import CacheTicket, HandleState, Hold, OpKind, OwnerState
 
 MIN_MARGIN = 50 * 10**6  # ns
 MIN_NS_PER_CLUSTER_MS = 990_000
@@ -88,6 +88,7 @@ class Session:
         self.lock = lock
         self.ended: HoldfastError | None = None  # None while the session is live
         self.ended_with_locks = False
+        self.ended_with_waits = False  # whether a request was queued at the server
         self.finished = Latch()
         self.abandon_job: Job[None] | None = None  # reports a locally detected loss to the server
         self._anchor: int | None = None  # max over all responses of send time - 0.99 * stamp
@@ -299,8 +300,8 @@ class Session:
             cause = error(
                 Reason.SESSION_EXPIRED, f"session {self.id} is lost: {reason.value}: {detail}"
             )
-            in_use = any(self.handles()) or any(op.waiting for op in self.batcher.outstanding())
             self.end(cause, reason, detail)
+        in_use = self.ended_with_locks or self.ended_with_waits
         log = self._log.error if in_use else self._log.info
         self.engine.call_soon(log, "session %d is lost: %s: %s", self.id, reason.value, detail)
         if notify_server:
@@ -315,6 +316,7 @@ class Session:
     def end(self, cause: HoldfastError, reason: LostReason, detail: str) -> None:
         """End the session locally, without contacting the server."""
         self.ended_with_locks |= any(self.handles())
+        self.ended_with_waits |= any(op.waiting for op in self.batcher.outstanding())
         self.ended = cause
         for hold in list(self.holds.values()):
             hold.mark_lost(reason, detail)
@@ -427,6 +429,6 @@ class Session:
         self.deadline_heap = DeadlineHeap()
 
 
-def session_of(member: Hold | OwnerState | GrantCache) -> Session:
-    """Return the session of a hold, owner or cache, which know it only as a `SessionContext`."""
+def session_of(member: Hold | OwnerState | GrantCache | CacheTicket) -> Session:
+    """Return the session of a member, which knows it only as a `SessionContext`."""
     return cast(Session, member.session)
