@@ -263,6 +263,17 @@ async def test_loop_of_hits_lets_other_tasks_run(url: str, name: str) -> None:
         assert ran
 
 
+async def test_loop_of_inner_uses_lets_other_tasks_run(url: str, name: str) -> None:
+    async with AsyncClient(url, ttl=1200) as client:
+        lock, ran = client.rlock(name, cached=True), []
+        async with lock:
+            asyncio.get_running_loop().call_soon(ran.append, True)
+            for _ in range(100):
+                async with lock:
+                    pass
+            assert ran
+
+
 def test_reentry_is_local(caching: Client, name: str) -> None:
     lock = caching.rlock(name, cached=True)
     with lock as outer, lock as middle:

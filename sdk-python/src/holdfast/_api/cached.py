@@ -102,6 +102,7 @@ async def use_cache(
             hit = (
                 inner and not core.closing.is_set() and inner_uses.enter(key, owner._parents, state)
             )
+            session.cache.hits += hit
         return Step.HIT if hit else Step.SEND_ORDINARY, opts
     ticket = state.ticket = Ticket(session.cache, key)
     may_wait = opts.limit is None or opts.limit > 0
