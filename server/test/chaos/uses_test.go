@@ -30,10 +30,12 @@ func TestOverlappingAndUnfencedUsesAreDetected(t *testing.T) {
 		for text := range strings.SplitSeq(c.uses, ", ") {
 			var u lockUse
 			var mode string
-			if _, err := fmt.Sscan(text, &u.Client, &u.Name, &mode, &u.Token, &u.Start, &u.End); err != nil {
+			var start, end int
+			if _, err := fmt.Sscan(text, &u.Client, &u.Name, &mode, &u.Token, &start, &end); err != nil {
 				t.Fatal(err)
 			}
-			u.Shared, u.Requested, u.Start, u.End = mode == "S", u.Start*time.Millisecond, u.Start*time.Millisecond, u.End*time.Millisecond
+			u.Start, u.End = time.Duration(start)*time.Millisecond, time.Duration(end)*time.Millisecond
+			u.Shared, u.Requested = mode == "S", u.Start
 			uses = append(uses, u)
 		}
 		reused, err := checkUses(uses)
