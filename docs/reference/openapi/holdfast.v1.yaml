@@ -2960,6 +2960,12 @@ components:
           format: int64
           description: Fencing token during a hold.
           pattern: ^[0-9]{1,20}$
+        cached:
+          type: boolean
+          title: cached
+          description: |-
+            True for a hold of a grant that was ever marked as cached (HF-32.1). It can cover many uses and the
+             idle time between them.
       title: HistoryInterval
       additionalProperties: false
       description: |-
@@ -3092,6 +3098,12 @@ components:
           title: blocked_time
           description: Total time for which requests waited for this holder. Set only for a blocker.
           $ref: '#/components/schemas/google.protobuf.Duration'
+        cached:
+          type: boolean
+          title: cached
+          description: |-
+            True if the grant was ever marked as cached (HF-32.1). `held` can then cover many uses and the idle
+             time between them.
       title: HolderStats
       additionalProperties: false
       description: |-
@@ -3856,8 +3868,14 @@ components:
           $ref: '#/components/schemas/holdfast.v1.DurationStats'
         holdTime:
           title: hold_time
-          description: Durations of the grants that ended, for any reason.
+          description: Durations of the grants that ended, for any reason, except for cached ones.
           $ref: '#/components/schemas/holdfast.v1.DurationStats'
+        cachedGrants:
+          type: string
+          title: cached_grants
+          format: int64
+          description: Grants that ended and had ever been marked as cached (HF-32.1). Only the SDKs count their uses.
+          pattern: ^[0-9]{1,20}$
       title: LockActivity
       additionalProperties: false
       description: |-
