@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -48,6 +49,9 @@ type Environment struct {
 
 // RejectedError means that the values are invalid, or cannot be applied in the cluster's current state.
 type RejectedError struct{ error }
+
+// templatePosition precedes the messages of the chart's own checks.
+var templatePosition = regexp.MustCompile(`^execution error at \(\S+\): `)
 
 var load = sync.OnceValues(func() (*helmchart.Chart, error) {
 	var files []*archive.BufferedFile
@@ -100,7 +104,7 @@ func (e Environment) Render(ctx context.Context, reader client.Reader, cluster *
 	if lookupErr != nil {
 		return nil, lookupErr
 	} else if err != nil {
-		return nil, RejectedError{err}
+		return nil, RejectedError{errors.New(templatePosition.ReplaceAllString(err.Error(), ""))}
 	}
 	if err := release.parse(files, cluster.Namespace); err != nil {
 		return nil, RejectedError{fmt.Errorf("the values produce an invalid manifest: %w", err)}

@@ -98,6 +98,13 @@ func TestValuesForEKSRender(t *testing.T) {
 	}
 }
 
+func TestRejectionHasTheMessageOfTheChart(t *testing.T) {
+	_, err := render(t, emptyCluster{}, "config: {dir: /data}")
+	if _, ok := errors.AsType[RejectedError](err); !ok || !strings.HasPrefix(err.Error(), "config.dir is managed by the chart") {
+		t.Errorf("the error is %v, want a rejection of config.dir", err)
+	}
+}
+
 func TestFailedLookupDoesNotRejectTheValues(t *testing.T) {
 	outage := errors.New("the API server is down")
 	if _, err := render(t, emptyCluster{outage}, ""); err != outage { //nolint:errorlint // It must not be wrapped in a RejectedError.
