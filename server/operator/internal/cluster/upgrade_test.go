@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/operator/internal/chart"
 )
 
-// newView describes a cluster with one word for each server. A word starts with "old" or "new", for the
-// pod's template, and can continue with these states:
+// newView describes a cluster with one word for each server, separated by commas. A word starts with "old" or
+// "new", for the pod's template, and can continue with these states:
 //
 //	-leader       it leads the cluster
 //	-unready      it is reachable, but has not caught up
@@ -30,7 +30,7 @@ func newView(servers string) *view {
 		set: &appsv1.StatefulSet{Status: appsv1.StatefulSetStatus{UpdateRevision: "new"}},
 	}
 	reachable := 0
-	for word := range strings.FieldsSeq(servers) {
+	for word := range strings.SplitSeq(servers, ",") {
 		name := v.podName(v.replicas)
 		v.replicas++
 		is := func(state string) bool { return strings.Contains(word, state) }
@@ -72,21 +72,21 @@ func nextRestartName(v *view) string {
 
 func TestNextRestart(t *testing.T) {
 	for servers, want := range map[string]string{
-		"new new-leader new":                 "",
-		"old-leader old old":                 "s-2",
-		"old old old-leader":                 "s-1",
-		"old new old-leader":                 "s-0",
-		"new new old-leader":                 "s-2",
-		"old-leader old new-unready":         "",
-		"old-leader old new-unreachable":     "",
-		"old-leader old new-crashed":         "",
-		"old-leader old old-stopping":        "",
-		"old-leader old old-missing":         "",
-		"old-leader old-unready old":         "",
-		"old-crashed old-leader old":         "s-0",
-		"old-leader old-crashed new-crashed": "",
+		"new,new-leader,new":                 "",
+		"old-leader,old,old":                 "s-2",
+		"old,old,old-leader":                 "s-1",
+		"old,new,old-leader":                 "s-0",
+		"new,new,old-leader":                 "s-2",
+		"old-leader,old,new-unready":         "",
+		"old-leader,old,new-unreachable":     "",
+		"old-leader,old,new-crashed":         "",
+		"old-leader,old,old-stopping":        "",
+		"old-leader,old,old-missing":         "",
+		"old-leader,old-unready,old":         "",
+		"old-crashed,old-leader,old":         "s-0",
+		"old-leader,old-crashed,new-crashed": "",
 		// The template that was reverted is on every pod, and none can become ready alone.
-		"old-crashed old-crashed new-unready": "s-1",
+		"old-crashed,old-crashed,new-unready": "s-1",
 	} {
 		if got := nextRestartName(newView(servers)); got != want {
 			t.Errorf("%s: the next restart is %q, want %q", servers, got, want)
@@ -101,10 +101,10 @@ func TestNextRestartWithoutAStatus(t *testing.T) {
 		err     error
 		want    string
 	}{
-		{"old old old", errors.New("connection refused"), ""},
-		{"old old old", rejected, "s-2"},
-		{"old-unready old old", rejected, ""},
-		{"new new new", rejected, ""},
+		{"old,old,old", errors.New("connection refused"), ""},
+		{"old,old,old", rejected, "s-2"},
+		{"old-unready,old,old", rejected, ""},
+		{"new,new,new", rejected, ""},
 	} {
 		v := newView(c.servers)
 		v.status, v.err = nil, c.err
@@ -127,7 +127,7 @@ func TestNoDecisionStopsAWorkingServerWhileAnotherIsDown(t *testing.T) {
 				failing[int32(i)] = true
 			}
 		}
-		p := &pass{view: *newView(strings.Join(words, " ")), want: &chart.Release{}}
+		p := &pass{view: *newView(strings.Join(words, ",")), want: &chart.Release{}}
 		p.want.Servers.Spec.Replicas = new(int32(minServers))
 		replicas := p.nextReplicas()
 		if replicas < p.view.replicas-1 {
