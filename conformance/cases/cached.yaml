@@ -346,6 +346,28 @@ cases:
       - A: acquire limited cached -> granted $e
       - expect $e.token > $d.token
 
+  - name: audited name is not cached
+    clauses: [HF-32.1, HF-32.9, HF-32.13]
+    needs: [cached]
+    secure: true
+    steps:
+      - A: hit invoices/1 -> granted $old; granted $a
+      - A: release $a -> ok
+      - audit A invoices
+      - wait 1s
+      - server lock invoices/1 -> no holder
+      - A: acquire invoices/1 cached -> granted $b
+      - expect $b.token > $a.token
+      - server lock invoices/1 -> 1 holder grant=$b; no holder cached=true
+      - A: release $b -> ok
+      - A: acquire invoices/1 cached -> granted $c
+      - expect $c.token > $b.token
+      - A: acquire orders/1 invoices/2 cached -> granted $d
+      - A: release $d -> ok
+      - A: acquire orders/1 invoices/2 cached -> granted $e
+      - expect $e.token > $d.token
+      - A: hit orders/2 -> granted $first; granted $second
+
   - name: move drains overlapping cached keys
     clauses: [HF-32.10, HF-32.1, HF-30.4]
     needs: [cached]

@@ -56,7 +56,7 @@ func (ex *execution) runnerStep(s *scenario.Step) error {
 		return ex.networkStep(s)
 	case "pause", "resume", "kill", "restart", "transfer", "fill-disk", "wipe", "await-exit", "recover":
 		return ex.disrupt(s)
-	case "token", "revoke-tokens", "cert", "trust", "allow", "quota", "lock-policy":
+	case "token", "revoke-tokens", "cert", "trust", "allow", "quota", "lock-policy", "audit":
 		return ex.securityStep(s)
 	case "move":
 		return ex.move(s)

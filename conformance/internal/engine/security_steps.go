@@ -102,7 +102,7 @@ func (id *identity) configure(o *pb.Open, s *scenario.Step) error {
 	return nil
 }
 
-// securityStep executes a step that changes an actor's credentials, role or quota.
+// securityStep executes a step that changes an actor's credentials or its part of the policy.
 func (ex *execution) securityStep(s *scenario.Step) error {
 	a := ex.actors[s.Args[0]]
 	if a == nil || a.identity == nil {
@@ -122,6 +122,9 @@ func (ex *execution) securityStep(s *scenario.Step) error {
 		return id.trust(s.Args[1])
 	case "lock-policy":
 		return id.addLockPolicy(ex.ctx, ex.env.Namespace, s)
+	case "audit":
+		id.policy.Audit = append(id.policy.Audit, &v1.AuditRule{Namespace: ex.env.Namespace, Prefix: s.Args[1]})
+		return id.applyPolicy(ex.ctx)
 	case "allow":
 		return id.allow(ex.ctx, ex.env.Namespace, s.Args[1:])
 	default:

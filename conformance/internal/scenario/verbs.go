@@ -149,6 +149,7 @@ var verbs = map[string]verb{
 	"allow":         {usage: "allow A [PREFIX...]", minArgs: 1, maxArgs: -1},
 	"lock-policy": {usage: "lock-policy A PREFIX [permits=] [resize=] [rank=] [ordering=] [max-hold=]", minArgs: 2, maxArgs: 2,
 		opts: []string{"permits", "resize", "rank", "ordering", "max-hold"}},
+	"audit": {usage: "audit A PREFIX", minArgs: 2, maxArgs: 2},
 	"quota": {usage: "quota A [max-grants=] [rate=] [burst=]", minArgs: 1, maxArgs: 1, opts: []string{"max-grants", "rate", "burst"}},
 }
 
