@@ -338,6 +338,12 @@ public final class AcquireCall implements PendingCall<Hold> {
     return Collections.max(List.of(MIN_WAIT, wait.minusNanos(elapsed)));
   }
 
+  /** Reports whether the session of the latest request has expired while it held nothing (HF-11.40). */
+  boolean sessionExpiredIdle() {
+    Session session = submittedIn;
+    return session != null && session.expiredIdle;
+  }
+
   /**
    * Fails the call, unless its namespace is moving or its session had expired while idle. It then continues in a new
    * session (HF-11.31, HF-11.40).
@@ -345,8 +351,7 @@ public final class AcquireCall implements PendingCall<Hold> {
   private void fail(Throwable e) {
     boolean waiting = moved && e instanceof UnavailableException && remainingWait().compareTo(MIN_WAIT) > 0;
     boolean moving = endedByMove(e) || waiting;
-    Session session = submittedIn;
-    boolean idle = !reopened && session != null && session.expiredIdle
+    boolean idle = !reopened && sessionExpiredIdle()
         && core.config.clock.now() - startedAt < core.config.ttl.toNanos() / 2
         && e instanceof HoldfastException known && known.reason() == Reason.SESSION_EXPIRED;
     // Work under a lock must fail with that lock instead of continuing in a new session.

@@ -97,7 +97,9 @@ final class CachedAcquire extends CacheRequest implements PendingCall<Hold> {
 
   private void onOutcome(boolean cached, Hold hold, Throwable e) {
     if (cached) {
-      core.cache.onOutcome(this, hold, e instanceof HoldfastException known ? known : null);
+      // This request may be too old to start again after an idle expiry, but the local waiters are not (HF-11.40).
+      boolean idleExpiry = call != null && call.sessionExpiredIdle();
+      core.cache.onOutcome(this, hold, !idleExpiry && e instanceof HoldfastException known ? known : null);
     }
     if (e == null) {
       outcome.complete(hold);

@@ -97,7 +97,10 @@ public final class LockCache {
     }
   }
 
-  /** Records the outcome of an acquire that was sent with the option. The hold is null after a failure. */
+  /**
+   * Records the outcome of an acquire that was sent with the option. The hold is null after a failure. The error is
+   * null if it does not concern the local waiters.
+   */
   public void onOutcome(CacheRequest request, Hold hold, HoldfastException error) {
     locked(() -> {
       if (hold == null) {

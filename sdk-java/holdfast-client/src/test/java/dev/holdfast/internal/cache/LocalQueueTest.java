@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.Handle;
+import dev.holdfast.TestServer;
 import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.List;
@@ -128,6 +129,21 @@ class LocalQueueTest extends CacheFixture {
     first.close();
     remote.join().check();
     awaitWaiters(waiters.size());
+  }
+
+  /** HF-11.40: the age of the request that was sent does not count against the waiters behind it. */
+  @Test
+  void recentWaiterOutlivesASessionThatHeldNothing() {
+    Handle remote = operator.lock(name).acquire();
+    CompletableFuture<Handle> sent = queue(1).getFirst();
+    awaitWaiters(1);
+    advance(TTL.multipliedBy(3).dividedBy(4));
+    CompletableFuture<Handle> recent = queue(1).getFirst();
+    advance(TTL.dividedBy(4));
+    cycle(client.lock(TestServer.name())); // discovers the expiry
+    assertFailure(Reason.SESSION_EXPIRED, sent);
+    remote.close();
+    recent.join().check();
   }
 
   @Test
