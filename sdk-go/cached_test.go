@@ -273,6 +273,26 @@ func TestCachingResumesAfterAnotherClientsTurn(t *testing.T) {
 	})
 }
 
+// HF-11.40: the age of the request that was sent does not count against the waiters behind it.
+func TestRecentLocalWaiterOutlivesASessionThatHeldNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t)
+		clk := &skewedClock{Clock: f.Clock()}
+		c, other := f.client(nil, withClock(clk)), f.client(nil)
+		defer f.stop(c, other)
+		remote := hold(t, other.Lock("a"))
+		l := c.Lock("a", WithCached())
+		sent := await(t.Context(), l)
+		clk.ahead.Store(int64(defaultTTL * 3 / 4))
+		recent := await(t.Context(), l)
+		clk.ahead.Store(int64(defaultTTL))
+		use(t, c.Lock("b")) // discovers the expiry
+		wantErr(t, (<-sent).err, ErrSessionExpired)
+		wantErr(t, remote.Release(t.Context()), nil)
+		wantErr(t, (<-recent).granted(t).Release(t.Context()), nil)
+	})
+}
+
 // HF-32.13
 func TestKeyCoolsOffAfterARecall(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
