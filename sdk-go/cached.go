@@ -14,8 +14,10 @@ import (
 // Use it for a lock that one process takes many times a second. It has three costs:
 //
 //   - Successive handles can have the same fencing token. It fences other processes, but not earlier local holders.
-//   - If the process crashes or pauses, the lock stays blocked for up to the TTL, even though it was released.
-//   - No other process can enter the lock through [Handle.Ref].
+//   - If the process crashes, pauses or exits without [Client.Close], the lock stays blocked for up to the TTL, even
+//     though it was released.
+//   - [Handle.Ref] names the grant and not one use of it. Do not pass it to [Client.Under], whose function could overlap
+//     later uses. An acquire that lists the reference is refused.
 //
 // The option has no effect on an acquire in the block of another lock, or with an owner, a parent, a priority, a lease, a
 // maximum or minimum hold, a lock delay, permits, a declaration or [WithNotifyContention]. An exclusive
