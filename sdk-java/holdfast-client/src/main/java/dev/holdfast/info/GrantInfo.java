@@ -14,17 +14,4 @@ import java.util.List;
  * @param expiresIn time until the earliest deadline, or zero if unknown
  * @param cached whether the grant is marked as cached, so that its client may be keeping it between uses (HF-32.1)
  */
-public record GrantInfo(long id, long token, List<Claim> claims, int depth, Duration expiresIn, boolean cached) {
-  /**
-   * Creates the view of a grant that is not cached.
-   *
-   * @param id the grant ID
-   * @param token the fencing token
-   * @param claims names and modes
-   * @param depth the re-entry depth
-   * @param expiresIn time until the earliest deadline
-   */
-  public GrantInfo(long id, long token, List<Claim> claims, int depth, Duration expiresIn) {
-    this(id, token, claims, depth, expiresIn, false);
-  }
-}
+public record GrantInfo(long id, long token, List<Claim> claims, int depth, Duration expiresIn, boolean cached) {}

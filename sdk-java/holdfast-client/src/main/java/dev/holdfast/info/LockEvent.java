@@ -40,31 +40,6 @@ public record LockEvent(
     String cursor,
     List<Long> parentGrantIds,
     boolean cached) {
-  /**
-   * Creates an event that concerns no cached grant.
-   *
-   * @param kind the event type
-   * @param claims the affected names and modes
-   * @param sessionId session of the owner
-   * @param owner owner key
-   * @param requestId the request ID, or 0 if there is none
-   * @param grantId the grant ID, or 0 for a wait
-   * @param token token of the grant
-   * @param outcome why a wait ended without a grant
-   * @param ended why a grant ended
-   * @param cycle the deadlock
-   * @param detail an operator's reason
-   * @param stamp the log position of the event
-   * @param cursor the cursor from which a watch can resume after this event
-   * @param parentGrantIds with {@link Kind#GRANTED}: IDs of the grants in which the grant is nested (HF-5.4)
-   */
-  public LockEvent(Kind kind, List<Claim> claims, long sessionId, String owner, long requestId, long grantId,
-      long token, Optional<Reason> outcome, Optional<EndReason> ended, List<CycleStep> cycle, String detail,
-      Stamp stamp, String cursor, List<Long> parentGrantIds) {
-    this(kind, claims, sessionId, owner, requestId, grantId, token, outcome, ended, cycle, detail, stamp, cursor,
-        parentGrantIds, false);
-  }
-
   /** The type of an event. */
   public enum Kind {
     /** The cursor advanced without a change to any watched lock. */
