@@ -109,7 +109,7 @@ func installOperator(t *testing.T) *release {
 	r := &release{t: t, namespace: "holdfast-system"}
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Log(r.tryKubectl("get", "holdfast", "--all-namespaces", "--output=yaml"))
+			t.Log(r.tryKubectl("get", "holdfastclusters,holdfastaccesses", "--all-namespaces", "--output=yaml"))
 			t.Log(r.tryKubectl("events"))
 			t.Log(r.tryKubectl("logs", "deployment/holdfast-operator", "--tail=50"))
 		}

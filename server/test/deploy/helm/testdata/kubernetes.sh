@@ -26,7 +26,7 @@ cd /run/kubernetes
 export HOME=$PWD KUBECONFIG=$PWD/kubeconfig
 
 openssl req -x509 -newkey rsa:2048 -nodes -keyout api.key -out api.crt -subj /CN=kubernetes \
-	-addext subjectAltName=IP:192.0.2.1,DNS:kubernetes.default.svc 2> /var/log/openssl.log
+	-addext subjectAltName=IP:192.0.2.1,IP:10.96.0.1,DNS:kubernetes.default.svc 2> /var/log/openssl.log
 token=$(openssl rand -hex 16)
 echo "$token,admin,admin,system:masters" > tokens.csv
 cat > kubeconfig << EOF
