@@ -1,6 +1,7 @@
 package helm
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -99,6 +100,33 @@ func TestOperatorUpgradesWithoutLosingLocks(t *testing.T) {
 	if log := operator.kubectl("logs", "deployment/holdfast-operator"); strings.Contains(log, "forbidden") {
 		t.Errorf("the operator lacks a permission:\n%s", log)
 	}
+}
+
+// The test follows the steps of the guide.
+func TestOperatorAdoptsAHelmRelease(t *testing.T) {
+	installOperator(t)
+	r := newRunnableRelease(t)
+	r.upgrade()
+	holder := r.client("holdfast", r.token("default", "default", "holdfast"), holdfast.WithTTL(timeout))
+	held, err := holder.Lock("held").Acquire(t.Context())
+	check(t, err)
+	stopLoad := startLoad(t, holder)
+	defer stopLoad()
+
+	var values map[string]any
+	check(t, json.Unmarshal([]byte(r.helm("get", "values", "holdfast", "--output=json")), &values))
+	delete(values, "policy")
+	spec, err := json.Marshal(map[string]any{"adopt": true, "values": values})
+	check(t, err)
+	r.apply(fmt.Sprintf(`{apiVersion: holdfast.dev/v1alpha1, kind: HoldfastCluster, metadata: {name: holdfast}, spec: %s}`, spec))
+	r.awaitUpToDate()
+	r.kubectl("delete", "secret", "--selector=owner=helm,name=holdfast")
+
+	if got := r.kubectl("get", "statefulset/holdfast", "--output=jsonpath={.metadata.ownerReferences[*].kind}"); got != "HoldfastCluster" {
+		t.Errorf("the StatefulSet's owners are %q, want HoldfastCluster", got)
+	}
+	_, err = nextToken(t.Context(), holder, "after", held.Token())
+	check(t, errors.Join(err, held.Check(), held.Release(t.Context())))
 }
 
 // installOperator applies the manifest of the release, and returns the operator's namespace.
