@@ -135,6 +135,7 @@ func (c *Client) acceptDetached(ctx context.Context, l *request, resp *v1.Acquir
 //
 // It returns [ErrSessionExpired] if the grant has ended. It returns [ErrSessionNotFound] or
 // [ErrNotHolder] if ref is wrong, ended long ago, or is outside the client's namespace (HF-5.3).
+// It returns [ErrInvalidArgument] if ref names a cached grant (HF-32.18).
 func (c *Client) RenewDetached(ctx context.Context, ref GrantRef) (*Detached, error) {
 	resp, _, err := c.renewGrant(ctx, ref, 0)
 	if err != nil {
@@ -155,6 +156,11 @@ func (c *Client) renewGrant(ctx context.Context, ref GrantRef, maxAttempt time.D
 			sent = c.cfg.clock.Now()
 			return svc.Lock().Renew(ctx, req)
 		})
+	if err == nil && resp.GetWasCached() { // HF-32.18
+		err = &Error{Reason: ErrInvalidArgument, Field: "ref",
+			Message: fmt.Sprintf("ref: grant %s is cached, so its reference may name an earlier use", ref),
+			Hint:    "acquire that lock without the cached option, if it has to be used by its reference"}
+	}
 	return resp, transport.Timing{Sent: sent, RTT: c.cfg.clock.Now() - sent}, err
 }
 
@@ -166,7 +172,8 @@ func (c *Client) renewGrant(ctx context.Context, ref GrantRef, maxAttempt time.D
 func (c *Client) ReleaseDetached(ctx context.Context, ref GrantRef) (depth int, err error) {
 	ctx, cancel := withReleaseGrace(ctx, c.cfg.callTimeout)
 	defer cancel()
-	req := &v1.ReleaseRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace, RequestId: randomRequestID()}
+	req := &v1.ReleaseRequest{GrantId: ref.GrantID, SessionId: ref.SessionID, Namespace: c.cfg.namespace, RequestId: randomRequestID(),
+		RefuseCached: true}
 	opts := transport.CallOptions{Pool: transport.ControlPool, BypassBreaker: true,
 		Limiter: transport.DetachedLimiter, Timeout: transport.AttemptTimeout}
 	resp, err := callRemoval(ctx, c, opts, fmt.Sprintf("release grant %s", ref),

@@ -28,6 +28,8 @@ const (
 //
 // The context of fn is in the block of the grant: a [Client.ReentrantLock] enters it, and any other acquire
 // that would wait for it returns [ErrSelfDeadlock].
+//
+// If ref names a cached grant, Under returns [ErrInvalidArgument] without calling fn (HF-32.18).
 func (c *Client) Under(ctx context.Context, ref GrantRef, fn func(ctx context.Context, g *BorrowedGrant) error) error {
 	g := newBorrowedGrant(c, ref)
 	if err := g.renew(ctx); err != nil {

@@ -279,18 +279,16 @@ cases:
       - B: try right cached -> HELD
 
   - name: reference to a cached grant is refused
-    clauses: [HF-32.11, HF-32.6]
+    clauses: [HF-32.18, HF-11.47]
     needs: [cached, under]
     steps:
       - A: hit deploy -> granted $old; granted $a
-      - A: under $a.grant-$a.session reenter=deploy -> pending $u
-      - A: sees $u -> started inner=INVALID_ARGUMENT
-      - A: proceed $u
-      - await $u -> ok
-      - B: under $a.grant-$a.session reenter=deploy -> pending $v
-      - B: sees $v -> started inner=INVALID_ARGUMENT
-      - B: proceed $v
-      - await $v -> ok
+      - B: under $old.grant-$old.session -> INVALID_ARGUMENT mentions="earlier use"
+      # The first attempt has cleared the mark.
+      - B: under $old.grant-$old.session -> INVALID_ARGUMENT mentions="earlier use"
+      - A: under $old.grant-$old.session -> INVALID_ARGUMENT mentions="earlier use"
+      - A: check $a -> held
+      - A: release $a -> ok
 
   - name: inner use excludes its siblings and outlives its parent
     clauses: [HF-32.14]

@@ -183,9 +183,13 @@ def test_nested_plain_lock_is_refused(caching: Client, name: str) -> None:
         use(caching, name)
 
 
-def test_reference_to_an_own_cached_grant_is_refused(caching: Client, name: str) -> None:
-    with caching.under(use(caching, name).ref), fails_with(Reason.INVALID_ARGUMENT, "cached"):
-        caching.rlock(name).acquire()
+def test_reference_to_a_cached_grant_is_refused(caching: Client, name: str) -> None:
+    with caching.lock(name, cached=True) as handle:
+        with fails_with(Reason.INVALID_ARGUMENT, "cached"), caching.under(handle.ref):
+            pass
+        for call in (caching.renew_detached, caching.release_detached):
+            with fails_with(Reason.INVALID_ARGUMENT, "cached"):
+                call(handle.ref)
 
 
 def test_local_waiters_are_served_in_order(caching: Client, name: str) -> None:

@@ -5087,6 +5087,12 @@ components:
           description: |-
             If true and this release ends the grant, the rest of its minimum hold is waived (HF-28.2). Set it
              if the protected work did not run. SDKs set it for a grant that the application never received.
+        refuseCached:
+          type: boolean
+          title: refuse_cached
+          description: |-
+            If true, the call fails with INVALID_ARGUMENT instead of releasing a grant that is or was marked as
+             cached. Set it if you have only the grant's reference (HF-32.18). Ignored within `Execute`.
       title: ReleaseRequest
       additionalProperties: false
       description: ReleaseRequest identifies the grant to release.
@@ -5230,6 +5236,12 @@ components:
           type: boolean
           title: metadata_set
           description: True if the request had `metadata`. A server that ignores that field leaves this one false (HF-5.7).
+        wasCached:
+          type: boolean
+          title: was_cached
+          description: |-
+            True if the grant is or was marked as cached. Its holder may have reused it, so a caller that has only
+             its reference must not rely on it (HF-32.18).
       title: RenewResponse
       additionalProperties: false
       description: RenewResponse reports the deadlines after a renewal.

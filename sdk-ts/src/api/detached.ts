@@ -1,8 +1,14 @@
 /** Detached grants, which have an implicit session and are not renewed automatically. */
 import { create } from "@bufbuild/protobuf";
 
-import { endedByMove, HoldfastError, reachedWaitLimit } from "../errors.js";
-import { type AcquireResponse, AcquireResponseSchema, ReleaseRequestSchema, RenewRequestSchema } from "../gen/holdfast/v1/lock_pb.js";
+import { endedByMove, HoldfastError, invalidArgument, reachedWaitLimit } from "../errors.js";
+import {
+  type AcquireResponse,
+  AcquireResponseSchema,
+  ReleaseRequestSchema,
+  RenewRequestSchema,
+  type RenewResponse,
+} from "../gen/holdfast/v1/lock_pb.js";
 import { EndReason, Outcome } from "../gen/holdfast/v1/types_pb.js";
 import { checkNames } from "../names.js";
 import { sleep } from "../platform/abort.js";
@@ -128,12 +134,21 @@ export async function renew(core: Core, ref: string): Promise<DetachedGrant> {
   const request = create(RenewRequestSchema, { ...parseRef(ref), namespace });
   const effect = new Effect();
   const call = effect.track((s, signal) => s.lock.renew(request, { signal }));
+  let response: RenewResponse;
   try {
-    const response = await core.call(`renew grant ${ref}`, DETACHED, call);
-    return withSession(grantFromProto(response.grant), request.sessionId);
+    response = await core.call(`renew grant ${ref}`, DETACHED, call);
   } catch (e) {
     throw effect.toError(e);
   }
+  rejectCached(ref, response);
+  return withSession(grantFromProto(response.grant), request.sessionId);
+}
+
+/** Throws if the renewal of `ref` shows a grant that its holder may have reused (HF-32.18). */
+export function rejectCached(ref: string, { wasCached }: RenewResponse): void {
+  if (!wasCached) return;
+  const hint = "acquire that lock without the cached option, if it has to be used by its reference";
+  throw invalidArgument("ref", `grant ${ref} is cached, so its reference may name an earlier use: ${hint}`, { hint });
 }
 
 /** Releases a detached grant and returns its remaining depth. Retries are deduplicated (HF-11.7). */
@@ -143,6 +158,7 @@ export async function release(core: Core, ref: string): Promise<number> {
     ...parseRef(ref),
     namespace: core.config.namespace,
     requestId: randomRequestId(),
+    refuseCached: true,
   });
   const effect = new Effect();
   const call = effect.track((s, signal) => s.lock.release(request, { signal }));

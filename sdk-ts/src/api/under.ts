@@ -9,7 +9,7 @@ import { lostReasonFromName } from "../protoconv.js";
 import { BorrowedSession } from "../session/borrowed.js";
 import { DETACHED } from "../transport/policy.js";
 import type { Core } from "./core.js";
-import { parseRef } from "./detached.js";
+import { parseRef, rejectCached } from "./detached.js";
 import { HandleImpl } from "./handle.js";
 import type { BorrowedGrant, Handle } from "./interfaces.js";
 import { checkEagerResult } from "./lazy.js";
@@ -45,6 +45,7 @@ async function borrow(core: Core, ref: string, signal: AbortSignal | undefined):
         (s, attemptSignal) => s.lock.renew(request, { signal: attemptSignal }),
         callSignal,
       );
+      rejectCached(ref, response);
       return new BorrowedSession(request, response, timing, core.sessionContext(transport));
     });
   } catch (e) {

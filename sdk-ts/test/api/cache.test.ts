@@ -173,11 +173,13 @@ test("the owner of a use enters that use", async (t) => {
   assert.deepEqual(await f.marks(), []);
 });
 
-test("a cached grant cannot be entered through its reference", async (t) => {
+test("a cached grant cannot be used through its reference", async (t) => {
   const f = new CacheFixture(t, server.url);
   const { ref } = await f.lock.acquire();
   for (const client of [f.client, f.other]) {
-    await assert.rejects(client.under(ref, () => client.reentrantLock(f.name).acquire()), { reason: "INVALID_ARGUMENT" });
+    await assert.rejects(client.under(ref, () => assert.fail("the function ran")), { reason: "INVALID_ARGUMENT" });
+    await assert.rejects(client.renewDetached(ref), { reason: "INVALID_ARGUMENT" });
+    await assert.rejects(client.releaseDetached(ref), { reason: "INVALID_ARGUMENT" });
   }
 });
 

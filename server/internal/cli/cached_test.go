@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"os/exec"
 	"regexp"
@@ -79,5 +80,33 @@ func TestTryGetsALockThatIsOnlyCached(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s: got %v and %q, want the lock", args, err, out)
 		}
+	}
+}
+
+// HF-32.18: the first command meets the mark and clears it, and the others meet a grant that was marked.
+func TestReferenceToACachedGrantIsRefused(t *testing.T) {
+	t.Parallel()
+	url := startGroupNode(t)
+	opened, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, url).OpenSession(t.Context(),
+		&v1.OpenSessionRequest{Ttl: durationpb.New(time.Hour)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	locks, session := holdfastv1connect.NewLockServiceClient(http.DefaultClient, url), opened.GetSessionId()
+	granted, err := locks.Acquire(t.Context(), &v1.AcquireRequest{SessionId: session, RequestId: 1, Name: "account", Cached: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	grant := granted.GetGrant().GetId()
+	for _, format := range []string{"release %s", "renew %s", "lock --under %s -- true", "release %s"} {
+		args := append([]string{"--endpoints", url}, strings.Fields(fmt.Sprintf(format, fmt.Sprintf("%d-%d", grant, session)))...)
+		cmd := exec.CommandContext(t.Context(), "holdfast", args...) // `holdfast lock` reaps all children
+		out, _ := cmd.CombinedOutput()
+		if code := cmd.ProcessState.ExitCode(); code != exit.Usage || !regexp.MustCompile(`earlier use.*\nhint: `).Match(out) {
+			t.Errorf("%v: got exit code %d and %q, want %d with the cause and a hint", args, code, out, exit.Usage)
+		}
+	}
+	if _, err := locks.Release(t.Context(), &v1.ReleaseRequest{SessionId: session, RequestId: 2, GrantId: grant}); err != nil {
+		t.Errorf("the holder's release: got %v, want success", err)
 	}
 }

@@ -3,6 +3,7 @@ package rpc
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"connectrpc.com/connect"
 
@@ -36,6 +37,11 @@ func (s lockService) Acquire(ctx context.Context, req *v1.AcquireRequest) (*v1.A
 }
 
 func (s lockService) Release(ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+	if req.GetRefuseCached() {
+		if err := s.refuseCached(ctx, req); err != nil {
+			return respond(s.Services, (*v1.ReleaseResponse)(nil), err)
+		}
+	}
 	result, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Release{Release: req}})
 	return respond(s.Services, result.GetRelease(), err)
 }
@@ -57,6 +63,34 @@ func (s lockService) Cancel(ctx context.Context, req *v1.CancelRequest) (*v1.Can
 
 func (s lockService) routeOperation(ctx context.Context, op *v1.Operation) (*v1.OperationResult, *v1.Error) {
 	return s.router.RouteOperation(ctx, guard.Forward(ctx), op)
+}
+
+// refuseCached fails if the grant is or was marked (HF-32.18). That is decided when the grant is created, so
+// the local table can answer. Only a node that does not know the grant has to catch up first.
+func (s lockService) refuseCached(ctx context.Context, req *v1.ReleaseRequest) *v1.Error {
+	var cached, known bool
+	lookUp := func(t *locktable.Table) {
+		cached, known = view.WasCached(t, lockcmd.SessionID(req.GetSessionId()), lockcmd.GrantID(req.GetGrantId()))
+	}
+	s.Node.View(lookUp)
+	if !known {
+		if err := s.router.WaitLinearizable(ctx); err != nil {
+			return err
+		}
+		s.Node.View(lookUp)
+	}
+	if !cached {
+		return nil
+	}
+	// A renewal applies the checks of the caller and the namespace, so the refusal reveals nothing to others.
+	renew := &v1.RenewRequest{GrantId: req.GetGrantId(), SessionId: req.GetSessionId(), Namespace: req.GetNamespace()}
+	if _, err := s.routeOperation(ctx, &v1.Operation{Operation: &v1.Operation_Renew{Renew: renew}}); err != nil {
+		return err
+	}
+	problem := fmt.Sprintf("grant %d is cached, so its reference may name an earlier use", req.GetGrantId())
+	refusal := apierror.Invalid("grant_id", problem, "")
+	refusal.Hint = "release it through its handle, or revoke it"
+	return refusal
 }
 
 // isProbe reports whether a client is checking that the node responds (HF-11.7) or asking for the cluster

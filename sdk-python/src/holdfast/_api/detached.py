@@ -181,7 +181,18 @@ async def renew(core: Core, strategy: WaitStrategy, ref: str) -> Detached:
     grant_id, session_id = parse_ref(ref)
     rpc = renew_command(core.config.namespace, grant_id, session_id)
     response = await core.call(strategy, f"renew grant {grant_id}", CONTROL, rpc)
+    reject_cached(ref, response)
     return _to_detached(response.grant, session_id)
+
+
+def reject_cached(ref: str, response: lock_pb.RenewResponse) -> None:
+    """Raise if the renewal of `ref` shows a grant that its holder may have reused (HF-32.18)."""
+    if response.was_cached:
+        raise InvalidArgumentError(
+            f"ref: grant {ref} is cached, so its reference may name an earlier use",
+            field="ref",
+            hint="acquire that lock without the cached option, if it has to be used by its reference",
+        )
 
 
 def renew_command(namespace: str, grant_id: int, session_id: int) -> Command:
@@ -203,6 +214,7 @@ async def release(core: Core, strategy: WaitStrategy, ref: str) -> int:
         namespace=core.config.namespace,
         # The ID is random because no single client numbers the requests of this session.
         request_id=random.randrange(2**32, 2**62),
+        refuse_cached=True,
     )
     core.check_fork()
     timeout = max(MIN_RELEASE_TIMEOUT, core.config.call_timeout)

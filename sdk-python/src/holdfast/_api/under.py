@@ -13,7 +13,7 @@ from .async_lock import AsyncHandleSignals, CancelOnLoss
 from .base import HandleBase
 from .blocks import OpenBlocks
 from .core import Core
-from .detached import CONTROL, parse_ref, renew_command
+from .detached import CONTROL, parse_ref, reject_cached, renew_command
 from .lock import HandleSignals
 from .ownership import enclosing_handles
 from .scope import Owner
@@ -60,6 +60,7 @@ class _UnderBase[G: HandleBase]:
                     reason = lost_reason_from_name(e.ended)
                     raise LostError(f"grant {self._ref}", 0, reason, e.message) from None
                 raise
+            reject_cached(self._ref, first[0])
             with core.lock:  # A close either sees the session, or is seen here.
                 if core.closing.is_set():
                     raise closed_error()

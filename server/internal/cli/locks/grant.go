@@ -1,13 +1,16 @@
 package locks
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
+	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 )
 
@@ -32,6 +35,11 @@ TTL and its lease, if it has one. Prints the time remaining until it expires.`,
 			res, err := cmdutil.Invoke(cmd.Context(), env, true, (*cmdutil.Node).Renew, request)
 			if err != nil {
 				return err
+			}
+			if res.GetWasCached() { // HF-32.18
+				return &exit.Error{Code: exit.Usage, Reason: string(holdfast.ErrInvalidArgument),
+					Message: fmt.Sprintf("grant %s is cached, so its reference may name an earlier use", grant),
+					Hint:    "acquire that lock without the cached option, if it has to be used by its reference"}
 			}
 			return env.PrintResult(res, "renewed grant=%s token=%d expires_in=%s", grant,
 				res.GetGrant().GetToken(), output.Duration(res.GetGrant().GetExpiresIn()))
@@ -59,7 +67,7 @@ namespace. To take a lock away from another client, use 'revoke'.`,
 			}
 			request := &holdfastv1.ReleaseRequest{
 				GrantId: grant.GrantID, SessionId: grant.SessionID, Namespace: env.Namespace, RequestId: newRequestID(),
-				WaiveMinHold: waive,
+				WaiveMinHold: waive, RefuseCached: true,
 			}
 			res, err := cmdutil.InvokeFunc(cmd.Context(), env, true, cmdutil.TolerateAlreadyEnded((*cmdutil.Node).Release, request))
 			if err != nil {

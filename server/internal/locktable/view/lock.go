@@ -190,6 +190,20 @@ func SessionOwner(t *locktable.Table, id lockcmd.SessionID) (principal, namespac
 	return s.Principal, s.Namespace, true
 }
 
+// WasCached reports whether a grant of a session is or was marked (HF-32.1). known is false if the answer could
+// differ in a later state, which it cannot for an implicit session.
+func WasCached(t *locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID) (cached, known bool) {
+	st := locktable.StateOf(t)
+	s := st.Sessions[session]
+	if s == nil {
+		return false, false
+	}
+	if g := st.Grant(grant); g != nil && g.Session() == s {
+		return g.WasCached(), true
+	}
+	return false, s.Implicit
+}
+
 // SessionsOf returns up to limit live sessions of a principal in a namespace with IDs greater than after,
 // in ID order. The empty principal matches all, as does the namespace policy.Wildcard. more reports
 // whether another page follows.

@@ -239,6 +239,7 @@ func (b *resultBuilder) renew(a Applied, metadataSet bool) *v1.OperationResult {
 	return &v1.OperationResult{Result: &v1.OperationResult_Renew{Renew: &v1.RenewResponse{
 		Grant:       toGrant(&a.Grant),
 		MetadataSet: metadataSet,
+		WasCached:   a.Grant.WasCached,
 		Stamp:       a.stamp(),
 		FirstIndex:  a.First,
 		Cluster:     b.cluster,

@@ -1179,7 +1179,10 @@ type ReleaseRequest struct {
 	Namespace string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// If true and this release ends the grant, the rest of its minimum hold is waived (HF-28.2). Set it
 	// if the protected work did not run. SDKs set it for a grant that the application never received.
-	WaiveMinHold  bool `protobuf:"varint,6,opt,name=waive_min_hold,json=waiveMinHold,proto3" json:"waive_min_hold,omitempty"`
+	WaiveMinHold bool `protobuf:"varint,6,opt,name=waive_min_hold,json=waiveMinHold,proto3" json:"waive_min_hold,omitempty"`
+	// If true, the call fails with INVALID_ARGUMENT instead of releasing a grant that is or was marked as
+	// cached. Set it if you have only the grant's reference (HF-32.18). Ignored within `Execute`.
+	RefuseCached  bool `protobuf:"varint,7,opt,name=refuse_cached,json=refuseCached,proto3" json:"refuse_cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1252,6 +1255,13 @@ func (x *ReleaseRequest) GetNamespace() string {
 func (x *ReleaseRequest) GetWaiveMinHold() bool {
 	if x != nil {
 		return x.WaiveMinHold
+	}
+	return false
+}
+
+func (x *ReleaseRequest) GetRefuseCached() bool {
+	if x != nil {
+		return x.RefuseCached
 	}
 	return false
 }
@@ -1782,7 +1792,10 @@ type RenewResponse struct {
 	// `ExecuteResponse.cluster`.
 	Cluster *ClusterRef `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// True if the request had `metadata`. A server that ignores that field leaves this one false (HF-5.7).
-	MetadataSet   bool `protobuf:"varint,5,opt,name=metadata_set,json=metadataSet,proto3" json:"metadata_set,omitempty"`
+	MetadataSet bool `protobuf:"varint,5,opt,name=metadata_set,json=metadataSet,proto3" json:"metadata_set,omitempty"`
+	// True if the grant is or was marked as cached. Its holder may have reused it, so a caller that has only
+	// its reference must not rely on it (HF-32.18).
+	WasCached     bool `protobuf:"varint,6,opt,name=was_cached,json=wasCached,proto3" json:"was_cached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1848,6 +1861,13 @@ func (x *RenewResponse) GetCluster() *ClusterRef {
 func (x *RenewResponse) GetMetadataSet() bool {
 	if x != nil {
 		return x.MetadataSet
+	}
+	return false
+}
+
+func (x *RenewResponse) GetWasCached() bool {
+	if x != nil {
+		return x.WasCached
 	}
 	return false
 }
@@ -3532,7 +3552,7 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\acluster\x18\f \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12:\n" +
 	"\vretry_after\x18\r \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"retryAfter\x12\x1c\n" +
-	"\trecalling\x18\x0e \x01(\bR\trecalling\"\xc3\x01\n" +
+	"\trecalling\x18\x0e \x01(\bR\trecalling\"\xe8\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\bgrant_id\x18\x01 \x01(\x03R\agrantId\x12\x1d\n" +
 	"\n" +
@@ -3541,7 +3561,8 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\x04R\trequestId\x12\x14\n" +
 	"\x05acked\x18\x04 \x01(\x04R\x05acked\x12\x1c\n" +
 	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12$\n" +
-	"\x0ewaive_min_hold\x18\x06 \x01(\bR\fwaiveMinHold\"\xa5\x01\n" +
+	"\x0ewaive_min_hold\x18\x06 \x01(\bR\fwaiveMinHold\x12#\n" +
+	"\rrefuse_cached\x18\a \x01(\bR\frefuseCached\"\xa5\x01\n" +
 	"\x0fReleaseResponse\x12\x14\n" +
 	"\x05depth\x18\x01 \x01(\rR\x05depth\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
@@ -3594,14 +3615,16 @@ const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\bmin_hold\x18\a \x01(\v2\x19.google.protobuf.DurationR\aminHold\x12#\n" +
 	"\rshorten_after\x18\b \x01(\x04R\fshortenAfter\x12\x1f\n" +
 	"\bmetadata\x18\t \x01(\tH\x00R\bmetadata\x88\x01\x01B\v\n" +
-	"\t_metadata\"\xda\x01\n" +
+	"\t_metadata\"\xf9\x01\n" +
 	"\rRenewResponse\x12(\n" +
 	"\x05grant\x18\x01 \x01(\v2\x12.holdfast.v1.GrantR\x05grant\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x12\x1f\n" +
 	"\vfirst_index\x18\x03 \x01(\x04R\n" +
 	"firstIndex\x121\n" +
 	"\acluster\x18\x04 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\x12!\n" +
-	"\fmetadata_set\x18\x05 \x01(\bR\vmetadataSet\"c\n" +
+	"\fmetadata_set\x18\x05 \x01(\bR\vmetadataSet\x12\x1d\n" +
+	"\n" +
+	"was_cached\x18\x06 \x01(\bR\twasCached\"c\n" +
 	"\rCancelRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x1d\n" +

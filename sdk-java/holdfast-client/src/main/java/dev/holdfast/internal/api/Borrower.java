@@ -78,6 +78,7 @@ final class Borrower {
   }
 
   private TrackedHandle open(Detached.Ref ref, Response<RenewResponse> renewed, Thread thread) {
+    Detached.rejectCached(renewed.message());
     BorrowedSession session = new BorrowedSession(core.sessionSetup(renewed.source()), ref.sessionId(), renewed);
     // The real owner is in another session, so acquires for the handle's owner enter the grant as their parent.
     List<HandleImpl> entered = new ArrayList<>(1);

@@ -234,8 +234,19 @@ final class Detached {
 
   DetachedGrant renew(String text) {
     Ref ref = Ref.parse(text);
-    return toDetachedGrant(core.await(startRenew(ref), "renew grant " + text, null).message().getGrant(),
-        ref.sessionId());
+    RenewResponse renewed = core.await(startRenew(ref), "renew grant " + text, null).message();
+    rejectCached(renewed);
+    return toDetachedGrant(renewed.getGrant(), ref.sessionId());
+  }
+
+  /** Throws if a renewal by reference shows a grant that its holder may have reused (HF-32.18). */
+  static void rejectCached(RenewResponse renewed) {
+    if (renewed.getWasCached()) {
+      throw Reason.INVALID_ARGUMENT.exception(new Details()
+          .message("ref: grant " + renewed.getGrant().getId() + " is cached, so its reference may name an earlier use")
+          .field("ref", "no cached grant")
+          .hint("acquire that lock without the cached option, if it has to be used by its reference"));
+    }
   }
 
   // Release.
@@ -262,7 +273,7 @@ final class Detached {
     // No client tracks the request IDs of an implicit session, so pick a random one. The acquire used ID 1.
     long requestId = ThreadLocalRandom.current().nextLong(1L << 32, 1L << 62);
     ReleaseRequest request = ReleaseRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
-        .setNamespace(core.config.namespace).setRequestId(requestId).build();
+        .setNamespace(core.config.namespace).setRequestId(requestId).setRefuseCached(true).build();
     return core.start(CallKind.DETACHED, Method.RELEASE, request, "release grant " + ref.grantId(), releaseTimeout());
   }
 

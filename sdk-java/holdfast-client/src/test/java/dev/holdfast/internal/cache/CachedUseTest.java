@@ -144,11 +144,11 @@ class CachedUseTest extends CacheFixture {
   }
 
   @Test
-  void referenceToACachedGrantCannotBeEntered() {
+  void referenceToACachedGrantIsRefused() {
     Handle use = lock.acquire(BACKGROUND);
-    try (Handle borrowed = client.under(use.ref())) {
-      assertFails(Reason.INVALID_ARGUMENT, under(borrowed)::acquire);
-    }
+    assertFails(Reason.INVALID_ARGUMENT, () -> client.under(use.ref()));
+    assertFails(Reason.INVALID_ARGUMENT, () -> client.renewDetached(use.ref()));
+    assertFails(Reason.INVALID_ARGUMENT, () -> client.releaseDetached(use.ref()));
     assertTrue(use.isHeld());
   }
 }
