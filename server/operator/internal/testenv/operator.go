@@ -67,7 +67,8 @@ func (o *Operator) run(ctx context.Context) {
 	config := rest.CopyConfig(o.env.OperatorConfig)
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(request *http.Request) (*http.Response, error) {
-			if ctx.Err() != nil {
+			// Reads continue, because a manager does not stop before it has filled its cache.
+			if ctx.Err() != nil && request.Method != http.MethodGet {
 				return nil, errCrashed
 			}
 			response, err := next.RoundTrip(request)
