@@ -52,6 +52,14 @@ func TestReadme(t *testing.T) {
 				t.Error("counter is", counter, err)
 			}
 		}
+		{
+			uses := 0
+			work := func(context.Context) error { uses++; return nil }
+			CACHE
+			if uses != 1000 {
+				t.Error("uses of the cached lock:", uses)
+			}
+		}
 		h, err := c.Lock("orders/42").Acquire(ctx)
 		if err != nil {
 			t.Fatal(err)
@@ -168,7 +176,7 @@ func codeBlocks(t *testing.T, language string) [][]string {
 func TestReadmeSnippets(t *testing.T) {
 	t.Parallel()
 	found := codeBlocks(t, "go")
-	parts := []string{"HOLD", "NEST", "CLOSE", "LOSE", "FENCE", "PERMITS", "POOL", "GROUP", "LEAD", "UNDER",
+	parts := []string{"HOLD", "NEST", "CACHE", "CLOSE", "LOSE", "FENCE", "PERMITS", "POOL", "GROUP", "LEAD", "UNDER",
 		"SCHEDULE", "ERRORS", "ANYRPC", "TESTING"} // in README order
 	if len(found) != len(parts) {
 		t.Fatalf("%d snippets instead of %d", len(found), len(parts))
