@@ -14,6 +14,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -34,7 +35,7 @@ func main() {
 	flag.DurationVar(&s.Window, "window", 2*time.Second, "length of a sample")
 	flag.StringVar(&s.Against, "against", "", "revision from which .bin/holdfast-against was built")
 	flag.IntVar(&s.Trials, "trials", 20, "trials of each fault in the failover section")
-	flag.IntVar(&s.Crowd, "crowd", 10_000, "clients in the crowd section")
+	flag.IntVar(&s.Crowd, "crowd", min(2000*runtime.GOMAXPROCS(0), 10_000), "clients in the crowd section")
 	flag.Func("interfaces", "regexp that selects interfaces; the output goes to "+suite.CacheDir+"/partial", selector(&s.Interfaces))
 	flag.Func("operations", "regexp that selects operations or faults, likewise", selector(&s.Operations))
 	isWorker := flag.Bool("worker", false, "run as a child process of a section")
