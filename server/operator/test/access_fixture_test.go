@@ -114,7 +114,8 @@ func (m team) awaitNewToken(name, old string) (token string) {
 	testenv.Await(m.t, func() error {
 		var secret corev1.Secret
 		err := env.Client.Get(m.t.Context(), client.ObjectKey{Namespace: m.namespace, Name: name}, &secret)
-		if token = string(secret.Data["token"]); token == "" || token == old {
+		token = string(secret.Data["token"])
+		if token == "" || token == old {
 			return errors.Join(err, fmt.Errorf("the Secret %s has no new token", name))
 		}
 		return nil

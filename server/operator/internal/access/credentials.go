@@ -82,7 +82,8 @@ func pruneTokens(ctx context.Context, c *admin.Client, claims []*claim) (map[str
 				}
 			}
 		}
-		if request.PageToken = page.GetNextPageToken(); request.PageToken == "" {
+		request.PageToken = page.GetNextPageToken()
+		if request.PageToken == "" {
 			return kept, nil
 		}
 	}
@@ -99,10 +100,11 @@ func (r *Reconciler) updateSecret(ctx context.Context, holdfast *admin.Client, c
 		secret.OwnerReferences = []metav1.OwnerReference{ownerOf(c)}
 		secret.Data[endpointsKey], secret.Data[admin.CAKey] = []byte(strings.Join(connection.Endpoints, ",")), holdfast.CA
 	}
-	var token *v1.ApiToken
+	token := tokens[tokenID(secret)]
 	if !c.granted() || c.Spec.ServiceAccount != "" {
+		token = nil
 		delete(secret.Data, admin.TokenKey)
-	} else if token = tokens[tokenID(secret)]; token.GetName() != idOf(c.HoldfastAccess) || time.Until(token.GetExpireTime().AsTime()) < renewBefore {
+	} else if token.GetName() != idOf(c.HoldfastAccess) || time.Until(token.GetExpireTime().AsTime()) < renewBefore {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, previousToken, token.GetId())
 		// Without the dry run, a Secret that cannot be written would cost a token in every pass.
 		secret.Data[admin.TokenKey] = []byte("pending")
