@@ -7,11 +7,12 @@ OPERATOR_MANIFESTS := server/deploy/operator
 DEPLOY_TESTS += operator-test
 
 # Prints the CRDs and the operator, with OPERATOR_IMAGE as its image.
+PRINT_OPERATOR_MANIFEST = { cat $(OPERATOR_MANIFESTS)/crds/*.yaml; echo ---; \
+	sed 's|image: holdfast-operator:.*|image: $(OPERATOR_IMAGE)|' $(OPERATOR_MANIFESTS)/operator.yaml; }
+
 .PHONY: operator-manifest
 operator-manifest:
-	@cat $(OPERATOR_MANIFESTS)/crds/*.yaml
-	@echo ---
-	@sed 's|image: holdfast-operator:.*|image: $(OPERATOR_IMAGE)|' $(OPERATOR_MANIFESTS)/operator.yaml
+	@$(PRINT_OPERATOR_MANIFEST)
 
 # The operator trusts only the CAs of Kubernetes and of each cluster, so its image has no CA roots.
 .PHONY: operator-image-context

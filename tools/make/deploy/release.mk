@@ -75,7 +75,7 @@ release-java:
 .PHONY: release-operator
 release-operator:
 	@mkdir -p $(RELEASE_K8S)
-	$(MAKE) operator-manifest > $(RELEASE_K8S)/holdfast-operator_$(RELEASE_VERSION).yaml
+	$(PRINT_OPERATOR_MANIFEST) > $(RELEASE_K8S)/holdfast-operator_$(RELEASE_VERSION).yaml
 	cat $(OPERATOR_MANIFESTS)/crds/*.yaml > $(RELEASE_K8S)/holdfast-operator-crds_$(RELEASE_VERSION).yaml
 
 IMAGE         ?= holdfast:$(RELEASE_VERSION)
