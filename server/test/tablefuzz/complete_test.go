@@ -18,6 +18,7 @@ import (
 var notInCommands = []protoreflect.FullName{
 	"holdfast.peer.v1.Call.traces", "holdfast.v1.Operation.traceparent", "holdfast.v1.Operation.tracestate", // see TestTraceContextDoesNotAffectCommands
 	"holdfast.peer.v1.Identity.token_id",
+	"holdfast.v1.ReleaseRequest.refuse_cached", // the node that receives the call checks it (HF-32.18)
 }
 
 // neverSet are the fields of a command that no call can set. A declaration only counts permits (HF-27.10).
