@@ -212,6 +212,8 @@ func grantOf(g *v1.Grant) model.GrantInfo {
 	for _, c := range g.GetClaims() {
 		info.Claims = append(info.Claims, claimOf(c))
 	}
+	// A replay shows a recall that followed the grant.
+	info.Notice.Cause = strings.ToLower(enumName(g.GetReleaseRequested().GetCause(), "RELEASE_CAUSE_"))
 	return info
 }
 
