@@ -93,6 +93,26 @@ func TestLostVolumesAreReplaced(t *testing.T) {
 	checkLock()
 }
 
+// A StatefulSet does not label the claims that exist already, such as those restored from snapshots.
+func TestClaimsWithoutLabelsAreNotLost(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for ordinal := range 3 {
+		f.must(env.Client.Create(t.Context(), &corev1.PersistentVolumeClaim{
+			ObjectMeta: f.meta(fmt.Sprint("data-holdfast-", ordinal)),
+			Spec: corev1.PersistentVolumeClaimSpec{
+				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+				Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("20Gi")}},
+			},
+		}))
+	}
+	f.create("")
+	f.awaitUpToDate()
+	f.wantStopped()
+	f.set("persistence: {size: 1Gi}")
+	f.awaitStalled("ValuesRejected", "cannot shrink from 20Gi to 1Gi")
+}
+
 func (f *fixture) claim(ordinal int) *corev1.PersistentVolumeClaim {
 	f.t.Helper()
 	return get[corev1.PersistentVolumeClaim](f, fmt.Sprint("data-holdfast-", ordinal))

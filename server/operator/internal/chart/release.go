@@ -52,6 +52,11 @@ func (r *Release) Connection(replicas int32) *v1alpha1.Connection {
 	return &connection
 }
 
+// ClaimName returns the name of a server's claim.
+func (r *Release) ClaimName(ordinal int32) string {
+	return fmt.Sprintf("%s-%s-%d", r.Servers.Spec.VolumeClaimTemplates[0].Name, r.Servers.Name, ordinal)
+}
+
 func (r *Release) parse(files map[string]string, namespace string) error {
 	var servers *unstructured.Unstructured
 	for _, name := range slices.Sorted(maps.Keys(files)) {

@@ -15,33 +15,35 @@ import (
 	"github.com/holdfast-dev/holdfast/server/operator/internal/chart"
 )
 
-// checkVolumeSize refuses a size below that of every claim. A single claim may have been grown by hand.
+// checkVolumeSize refuses a size below that of the claims that every cluster has. A single one may have been grown by hand.
 func (p *pass) checkVolumeSize(ctx context.Context, release *chart.Release) error {
-	var claims corev1.PersistentVolumeClaimList
-	if err := p.Client.List(ctx, &claims, p.serverLabels()...); err != nil || len(claims.Items) == 0 {
+	claims, err := p.claims(ctx, release, minServers)
+	claims = slices.DeleteFunc(claims, func(claim *corev1.PersistentVolumeClaim) bool { return claim == nil })
+	if err != nil || len(claims) == 0 {
 		return err
 	}
 	size := release.Servers.Spec.VolumeClaimTemplates[0].Spec.Resources.Requests.Storage()
-	for _, claim := range claims.Items {
+	for _, claim := range claims {
 		if claim.Status.Phase == corev1.ClaimPending || claim.Spec.Resources.Requests.Storage().Cmp(*size) <= 0 {
 			return nil
 		}
 	}
-	return stalled("ValuesRejected", "persistence.size: volumes cannot shrink from %s to %s", claims.Items[0].Spec.Resources.Requests.Storage(), size)
+	return stalled("ValuesRejected", "persistence.size: volumes cannot shrink from %s to %s", claims[0].Spec.Resources.Requests.Storage(), size)
 }
 
-// claims returns the claims of the current servers, by ordinal. A missing one is nil.
-func (p *pass) claims(ctx context.Context) ([]*corev1.PersistentVolumeClaim, error) {
-	var list corev1.PersistentVolumeClaimList
-	err := p.Client.List(ctx, &list, p.serverLabels()...)
-	claims := make([]*corev1.PersistentVolumeClaim, p.view.replicas)
-	for ordinal := range p.view.replicas {
-		name := p.want.Servers.Spec.VolumeClaimTemplates[0].Name + "-" + p.view.podName(ordinal)
-		if i := slices.IndexFunc(list.Items, func(c corev1.PersistentVolumeClaim) bool { return c.Name == name }); i >= 0 {
-			claims[ordinal] = &list.Items[i]
+// claims returns the claims of the first servers, by ordinal. A missing one is nil. Like the StatefulSet, it finds
+// them by name, because a claim that was created by hand has no labels.
+func (p *pass) claims(ctx context.Context, release *chart.Release, servers int32) ([]*corev1.PersistentVolumeClaim, error) {
+	claims := make([]*corev1.PersistentVolumeClaim, servers)
+	for ordinal := range servers {
+		var claim corev1.PersistentVolumeClaim
+		if err := p.Client.Get(ctx, p.key(release.ClaimName(ordinal)), &claim); err == nil {
+			claims[ordinal] = &claim
+		} else if !apierrors.IsNotFound(err) {
+			return nil, err
 		}
 	}
-	return claims, err
+	return claims, nil
 }
 
 // growVolumes gives existing and future claims the size in the values. It stops no pod.
@@ -56,7 +58,7 @@ func (p *pass) growVolumes(ctx context.Context) error {
 			return orTask(p.delete(ctx, set, client.PropagationPolicy(metav1.DeletePropagationOrphan)), working("Recreating", "recreating the StatefulSet"))
 		}
 	}
-	claims, err := p.claims(ctx)
+	claims, err := p.claims(ctx, p.want, p.view.replicas)
 	if err != nil {
 		return err
 	}
@@ -88,7 +90,7 @@ func (p *pass) growVolumes(ctx context.Context) error {
 // replaceLostVolume deletes the claim and the pod of a server whose volume is lost or whose claim has been deleted.
 // The server returns with an empty volume and joins as a new member, and the autopilot removes the old one (HF-26.7).
 func (p *pass) replaceLostVolume(ctx context.Context) error {
-	claims, err := p.claims(ctx)
+	claims, err := p.claims(ctx, p.want, p.view.replicas)
 	if err != nil || p.view.changed {
 		return err
 	}
