@@ -85,7 +85,9 @@ func TestInstallGivesASecuredCluster(t *testing.T) {
 
 	// A new resource continues the cluster.
 	f.deleteCluster()
-	f.create("")
+	f.create("fullnameOverride: other")
+	f.awaitStalled("ValuesRejected", "would create an empty cluster")
+	f.set(`fullnameOverride: ""`)
 	f.awaitUpToDate()
 	if got := f.cluster.Status.ClusterID; got != status.ClusterID {
 		t.Errorf("the cluster is %s, want %s", got, status.ClusterID)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -61,9 +62,9 @@ func (p *pass) accept(ctx context.Context) error {
 	return p.recordObjects(ctx, references(release.ConfigCheck)...)
 }
 
-func (p *pass) checkName(_ context.Context, release *chart.Release) error {
+func (p *pass) checkName(ctx context.Context, release *chart.Release) error {
 	if p.cluster.Status.Applied == nil {
-		return nil
+		return p.checkClaimNames(ctx, release)
 	}
 	for _, object := range p.cluster.Status.Applied.Objects {
 		if object.Kind == "StatefulSet" && object.Name != release.Servers.Name {
@@ -71,6 +72,20 @@ func (p *pass) checkName(_ context.Context, release *chart.Release) error {
 		}
 	}
 	return nil
+}
+
+// checkClaimNames verifies that a new resource would use the volumes of the release or resource that had its name.
+func (p *pass) checkClaimNames(ctx context.Context, release *chart.Release) error {
+	var claims corev1.PersistentVolumeClaimList
+	if err := p.Client.List(ctx, &claims, p.serverLabels()...); err != nil || len(claims.Items) == 0 {
+		return err
+	}
+	for ordinal := range int32(maxServers) {
+		if slices.ContainsFunc(claims.Items, func(c corev1.PersistentVolumeClaim) bool { return c.Name == release.ClaimName(ordinal) }) {
+			return nil
+		}
+	}
+	return stalled("ValuesRejected", "fullnameOverride: the name %s would create an empty cluster beside the one that has the claim %s", release.Servers.Name, claims.Items[0].Name)
 }
 
 // checkConfig runs the chart's Job that validates the settings with the new image.
