@@ -108,6 +108,9 @@ func TestRejectedValuesChangeNothing(t *testing.T) {
 		{"persistence: {size: 1Gi}", v1alpha1.ConditionStalled, "ValuesRejected", "cannot shrink from 20Gi to 1Gi"},
 		{"tolerations: [{operator: Sometimes}]", v1alpha1.ConditionStalled, "ValuesRejected", "Sometimes"},
 		{"tls: {certManager: {enabled: true}}", v1alpha1.ConditionStalled, "ValuesRejected", "cert-manager.io"},
+		{"clusterDomain: cluster.invalid", v1alpha1.ConditionStalled, "ValuesRejected", "svc.cluster.invalid"},
+		{"tls: {existingSecret: no-such-tls}", v1alpha1.ConditionStalled, "ValuesRejected", "no-such-tls"},
+		{"auth: {adminTokenSecret: no-such-token}", v1alpha1.ConditionStalled, "ValuesRejected", "no-such-token"},
 		{"recovery: {step: recover}", v1alpha1.ConditionStalled, "ValuesRejected", "recovery.step=stop first"},
 		{"config: {grace_perod: 1s}", v1alpha1.ConditionStalled, "ConfigCheckFailed", "grace_perod"},
 		{"image: {tag: " + testenv.MissingTag + "}", v1alpha1.ConditionProgressing, "CheckingConfig", "cannot be pulled"},
@@ -130,6 +133,17 @@ func TestRejectedValuesChangeNothing(t *testing.T) {
 	if get[appsv1.StatefulSet](f, "holdfast").Generation != generation || get[corev1.ConfigMap](f, "holdfast").ResourceVersion != config {
 		t.Error("the StatefulSet or the settings have changed")
 	}
+}
+
+func TestAdminTokenCanMoveToAnotherSecret(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, "")
+	token := strings.Repeat("secret", 8)
+	f.must(env.Client.Create(t.Context(), &corev1.Secret{ObjectMeta: f.meta("admin"), StringData: map[string]string{"token": token}}))
+	f.set("auth: {adminTokenSecret: admin}")
+	f.awaitUpToDate()
+	f.wantOneAtATime(0)
+	f.holdLock(token)()
 }
 
 func TestFirstInstallCanBeCorrected(t *testing.T) {

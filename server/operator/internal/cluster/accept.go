@@ -11,6 +11,8 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/holdfast-dev/holdfast/server/operator/api/v1alpha1"
@@ -47,7 +49,7 @@ func (p *pass) accept(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, check := range []func(context.Context, *chart.Release) error{p.checkName, p.checkObjects, p.checkSecrets, p.checkVolumeSize, p.checkConfig} {
+	for _, check := range []func(context.Context, *chart.Release) error{p.checkName, p.checkObjects, p.checkSecrets, p.checkVolumeSize, p.checkConnection, p.checkConfig} {
 		if err := check(ctx, release); err != nil {
 			return err
 		}
@@ -86,6 +88,40 @@ func (p *pass) checkClaimNames(ctx context.Context, release *chart.Release) erro
 		}
 	}
 	return stalled("ValuesRejected", "fullnameOverride: the name %s would create an empty cluster beside the one that has the claim %s", release.Servers.Name, claims.Items[0].Name)
+}
+
+// checkConnection refuses values with which the operator would lose contact with the servers. It could not roll
+// them out, and the running servers would load a certificate for another domain at once, which clients reject.
+func (p *pass) checkConnection(ctx context.Context, release *chart.Release) error {
+	// Rejected values are checked again in every pass, so an outage must not skip the check.
+	current := p.cluster.Status.Connection
+	if current == nil || p.cluster.Status.ClusterID == "" || len(p.view.pods) == 0 || release.Stopped {
+		return nil
+	}
+	next := release.Connection(int32(len(current.Endpoints)))
+	// These Secrets are created only after the values have been accepted.
+	if release.GenerateAdminToken {
+		next.AdminTokenSecret = current.AdminTokenSecret
+	}
+	if slices.ContainsFunc(release.Objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "Certificate" }) {
+		next.TLSSecret = current.TLSSecret
+	}
+	if equality.Semantic.DeepEqual(next, current) {
+		return nil
+	}
+	trial := &pass{Reconciler: p.Reconciler, cluster: p.cluster.DeepCopy()}
+	trial.cluster.Status.Connection = next
+	trial.admin, trial.view.err = p.Connector.Connect(ctx, trial.cluster)
+	if trial.admin != nil {
+		defer trial.admin.Close()
+		trial.askServers(ctx)
+	}
+	// The servers learn a new admin token when they restart.
+	if trial.view.status != nil || trial.view.tokenRejected() {
+		return nil
+	}
+	return stalled("ValuesRejected", "the operator cannot reach the servers with the new clusterDomain, tls or auth.adminTokenSecret; "+
+		"correct them, or stop all servers with recovery.step=stop first: %v", trial.view.err)
 }
 
 // checkConfig runs the chart's Job that validates the settings with the new image.
