@@ -26,6 +26,7 @@ operator-programs:
 # The tests run the operator against an API server and real nodes, and require Linux. CI has no time for these.
 OPERATOR_LONG_TESTS := TestVotersScaleOneAtATime|TestRestoreRunsOnlyWhenAsked|TestFirstInstallCanBeCorrected|TestGatewaysFollowTheAutoscaler
 OPERATOR_LONG_TESTS := $(OPERATOR_LONG_TESTS)|TestClaimsWithoutLabelsAreNotLost|TestAdminTokenCanMoveToAnotherSecret
+OPERATOR_LONG_TESTS := $(OPERATOR_LONG_TESTS)|TestRefusedConfigCheckKeepsThePreviousValues
 OPERATOR_TEST        = cd $(OPERATOR) && HOLDFAST_BIN=$(ROOT)/bin/holdfast $(OPERATOR_ENV) $(GO_TEST) -count=1 -parallel 4 -timeout 30m
 DEPLOY_TESTS        += operator-long-test
 

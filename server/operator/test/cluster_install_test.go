@@ -13,6 +13,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/discovery"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -144,6 +145,23 @@ func TestAdminTokenCanMoveToAnotherSecret(t *testing.T) {
 	f.awaitUpToDate()
 	f.wantOneAtATime(0)
 	f.holdLock(token)()
+}
+
+func TestRefusedConfigCheckKeepsThePreviousValues(t *testing.T) {
+	t.Parallel()
+	f := startCluster(t, "")
+	// The test stands in for the controller of quotas.
+	noJobs := corev1.ResourceList{"count/jobs.batch": resource.MustParse("0")}
+	quota := &corev1.ResourceQuota{ObjectMeta: f.meta("no-jobs"), Spec: corev1.ResourceQuotaSpec{Hard: noJobs}}
+	f.must(env.Client.Create(t.Context(), quota))
+	quota.Status = corev1.ResourceQuotaStatus{Hard: noJobs, Used: noJobs}
+	f.must(env.Client.Status().Update(t.Context(), quota))
+
+	f.must(env.Client.Delete(t.Context(), get[corev1.Service](f, "holdfast")))
+	f.set("image: {tag: next}")
+	f.awaitStalled("ConfigCheckFailed", "exceeded quota")
+	get[corev1.Service](f, "holdfast")
+	f.wantStopped()
 }
 
 func TestFirstInstallCanBeCorrected(t *testing.T) {

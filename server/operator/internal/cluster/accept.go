@@ -12,6 +12,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -143,7 +144,11 @@ func (p *pass) checkConfig(ctx context.Context, release *chart.Release) error {
 	} else if err != nil {
 		want.SetAnnotations(map[string]string{checksumAnnotation: checksum})
 		p.own(want)
-		return orTask(p.Client.Create(ctx, want), checking)
+		err := p.Client.Create(ctx, want)
+		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
+			return stalled("ConfigCheckFailed", "the Job %s cannot be created: %v", want.GetName(), err)
+		}
+		return orTask(err, checking)
 	}
 	if job.Annotations[checksumAnnotation] != checksum {
 		return orTask(p.delete(ctx, &job), checking)
