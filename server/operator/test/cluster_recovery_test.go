@@ -88,7 +88,9 @@ func TestRestoreRunsOnlyWhenAsked(t *testing.T) {
 		f.deleteClaim(ordinal)
 		f.repair(fmt.Sprint("holdfast-", ordinal))
 	}
-	f.set("recovery: {step: restore}")
+	f.set("recovery: {step: restore, args: [--dry-run]}")
+	f.awaitStalled("Stopped", "was a dry run")
+	f.set("recovery: {args: [--grace=1s]}")
 	f.awaitStalled("Recovered", "")
 	job := get[batchv1.Job](f, f.cluster.Status.Applied.RecoveryJob)
 	f.must(env.Client.Delete(t.Context(), job, client.PropagationPolicy(metav1.DeletePropagationBackground)))

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -50,8 +51,14 @@ func (p *pass) recover(ctx context.Context) error {
 		return err
 	case err != nil:
 		return stalled("Stopped", "the Job %s was deleted: to run it again, set recovery.step to stop first", want.GetName())
+	case hasCondition(&job, batchv1.JobComplete) && isDryRun(job.Spec.Template.Spec.Containers[0].Args):
+		return stalled("Stopped", "the Job %s was a dry run, so keep all claims: read its log, and remove --dry-run from recovery.args", job.Name)
 	case hasCondition(&job, batchv1.JobComplete):
 		return stalled("Recovered", "read the log of the Job %s before you delete the other claims and set recovery.step to none", job.Name)
 	}
 	return running // The chart rejects the values once the Job has failed.
+}
+
+func isDryRun(args []string) bool {
+	return slices.Contains(args, "--dry-run") || slices.Contains(args, "--dry-run=true")
 }
