@@ -118,6 +118,8 @@ func (p *pass) reportReady() {
 		set(metav1.ConditionFalse, "Stopped", "recovery.step is not none")
 	case p.cluster.Status.ClusterID == "" && !v.bootstrapped:
 		set(metav1.ConditionFalse, "NotBootstrapped", "the servers have not formed a cluster yet")
+	case v.omittedVoter() != "":
+		set(metav1.ConditionFalse, "NoQuorum", "the cluster has no quorum, and replicas omits its voter "+v.omittedVoter()+": raise replicas until it has one")
 	default:
 		set(metav1.ConditionFalse, "NoQuorum", "the cluster has no quorum; if its volumes are lost for good, recover it with recovery.step")
 	}

@@ -139,6 +139,18 @@ func isVoter(m *v1.Member) bool {
 	return m.GetRole() == v1.MemberRole_MEMBER_ROLE_LEADER || m.GetRole() == v1.MemberRole_MEMBER_ROLE_FOLLOWER
 }
 
+// omittedVoter returns the last voter that the StatefulSet does not run, or "". A new resource can have fewer
+// replicas than the cluster that it continues.
+func (v *view) omittedVoter() string {
+	for ordinal := int32(maxServers - 1); ordinal >= v.replicas; ordinal-- {
+		name := v.podName(ordinal)
+		if slices.ContainsFunc(v.status.GetMembers(), func(m *v1.Member) bool { return isVoter(m) && m.GetName() == name }) {
+			return name
+		}
+	}
+	return ""
+}
+
 // outage is a reason why the cluster has no server to spare.
 type outage struct {
 	message string
