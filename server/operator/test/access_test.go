@@ -310,6 +310,9 @@ func testAccessBesideAdministrator(t *testing.T, f *fixture, billing, search tea
 }
 
 func testAccessWithoutCluster(t *testing.T, f *fixture, billing, search team) {
+	// A pass serves the oldest resource first, so it is done with this one when it removes the finalizer of "goes".
+	principal := billing.declare("refused", rules("invoices"), "Applied", "").Status.Principal
+	billing.declare("refused", rules("index"), "Forbidden", "")
 	billing.declare("stays", rules("invoices"), "Applied", "")
 	token := billing.token("stays")
 	goes := search.declare("goes", rules("index"), "Applied", "")
@@ -343,5 +346,10 @@ func testAccessWithoutCluster(t *testing.T, f *fixture, billing, search team) {
 	f.refresh()
 	f.awaitTokens(goes.Status.Principal)
 	wantLock(t, billing.connect("stays", token), "invoices/1", nil)
-	billing.remove("stays")
+
+	// A resource that has kept its earlier role can still revoke a leaked token.
+	leaked := billing.token("refused")
+	f.must(env.Client.Delete(t.Context(), &corev1.Secret{ObjectMeta: billing.meta("refused")}))
+	f.awaitTokens(principal, billing.awaitNewToken("refused", leaked))
+	billing.remove("stays", "refused")
 }

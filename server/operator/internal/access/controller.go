@@ -114,10 +114,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, request reconcile.Request) (
 	case apierrors.IsNotFound(err) && len(claims) == 0:
 		return reconcile.Result{}, nil
 	case apierrors.IsNotFound(err) || !cluster.DeletionTimestamp.IsZero():
-		// If the cluster returns on its volumes, its first pass removes the entries of deleted resources.
+		// If the cluster returns on its volumes, its first pass removes the entries of deleted resources. The
+		// others still have their roles then, so they keep their finalizers.
 		for _, c := range claims {
 			c.fail(refuse(reasonClusterNotFound, "the HoldfastCluster %s does not exist", request))
-			c.applied, c.withdrawn = &entry{}, true
+			c.applied, c.withdrawn = &entry{}, c.deleted()
 		}
 	default:
 		if err := r.serve(ctx, &cluster, claims); err != nil {
