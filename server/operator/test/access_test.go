@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -172,6 +173,13 @@ func testRefusedAccess(t *testing.T, f *fixture, billing, search team) {
 			t.Errorf("%s: got error %v, want one with %q", c.spec, err, c.text)
 		}
 	}
+	for prefix, text := range map[string]string{"": "either prefix or wholeNamespace", "invoices/": "final slash", "invoices/*": "wildcard"} {
+		changed := f.cluster.DeepCopy()
+		changed.Spec.Access = []v1alpha1.Allowance{billing.allowance(prefix)}
+		if err := env.Client.Patch(t.Context(), changed, client.MergeFrom(f.cluster)); err == nil || !strings.Contains(err.Error(), text) {
+			t.Errorf("an allowance for the prefix %q: got error %v, want one with %q", prefix, err, text)
+		}
+	}
 	billing.remove("good", "bad")
 	search.remove("good")
 }
@@ -196,7 +204,9 @@ func testWithdrawnAllowance(t *testing.T, f *fixture, billing, _ team) {
 		return nil
 	})
 
-	f.allow(billing.allowance(""))
+	whole := billing.allowance("")
+	whole.WholeNamespace = true
+	f.allow(whole)
 	billing.await("job", v1alpha1.ConditionReady, "Applied", "")
 	wantLock(t, billing.connect("job", billing.token("job")), "invoices/us/1", nil)
 	billing.remove("job")

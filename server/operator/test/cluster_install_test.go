@@ -59,7 +59,7 @@ func TestInstallGivesASecuredCluster(t *testing.T) {
 	ca := get[corev1.Secret](f, "holdfast-ca")
 	f.must(env.Client.Delete(t.Context(), get[corev1.Service](f, "holdfast")))
 	f.update(func(spec *v1alpha1.HoldfastClusterSpec) {
-		spec.Access = []v1alpha1.Allowance{{KubernetesNamespaces: []string{"billing"}, Namespace: "default"}}
+		spec.Access = []v1alpha1.Allowance{{KubernetesNamespaces: []string{"billing"}, Namespace: "default", WholeNamespace: true}}
 	})
 	f.set("tls: {certManager: {dnsNames: [locks.example.com]}}")
 	f.awaitUpToDate()

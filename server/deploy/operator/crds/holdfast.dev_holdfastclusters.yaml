@@ -109,10 +109,20 @@ spec:
                       maxLength: 512
                       minLength: 1
                       type: string
+                    wholeNamespace:
+                      description: Required instead of a prefix. Kubernetes may drop
+                        a misspelled field, which must not widen the access.
+                      type: boolean
                   required:
                   - kubernetesNamespaces
                   - namespace
                   type: object
+                  x-kubernetes-validations:
+                  - message: set either prefix or wholeNamespace
+                    rule: has(self.prefix) != (has(self.wholeNamespace) && self.wholeNamespace)
+                  - message: a prefix has no wildcard and no final slash
+                    rule: '!has(self.prefix) || !(self.prefix.endsWith(''/'') || self.prefix.contains(''*''))'
+                maxItems: 1000
                 type: array
                 x-kubernetes-list-type: atomic
               adopt:

@@ -39,12 +39,19 @@ type Rule struct {
 }
 
 // Allowance lets the HoldfastAccess resources of some Kubernetes namespaces claim a rule, or any part of it.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.prefix) != (has(self.wholeNamespace) && self.wholeNamespace)",message="set either prefix or wholeNamespace"
+// +kubebuilder:validation:XValidation:rule="!has(self.prefix) || !(self.prefix.endsWith('/') || self.prefix.contains('*'))",message="a prefix has no wildcard and no final slash"
 type Allowance struct {
 	// The Kubernetes namespaces that may make the claim. The network policy admits their pods.
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:items:Pattern=`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`
 	KubernetesNamespaces []string `json:"kubernetesNamespaces"`
+
+	// Required instead of a prefix. Kubernetes may drop a misspelled field, which must not widen the access.
+	// +optional
+	WholeNamespace bool `json:"wholeNamespace,omitempty"`
 
 	Rule `json:",inline"`
 }

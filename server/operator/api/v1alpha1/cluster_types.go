@@ -52,6 +52,7 @@ type HoldfastClusterSpec struct {
 	//
 	// +optional
 	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
 	Access []Allowance `json:"access,omitempty"`
 
 	// Adopt lets the operator take over the objects of the chart's release that has this resource's name.

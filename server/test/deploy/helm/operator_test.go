@@ -29,7 +29,7 @@ spec:
       grace_period: 0s
       autopilot: {stabilization: 1s}
   access:
-    - {kubernetesNamespaces: [%s], namespace: default}
+    - {kubernetesNamespaces: [%s], namespace: default, wholeNamespace: true}
 `
 
 // A team holds a lock and keeps acquiring another, while the operator upgrades the cluster and is restarted itself.
