@@ -9,14 +9,19 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// memoryLimitRatio is the fraction of available memory used as GOMEMLIMIT. The remainder is left
-// for the executable, socket buffers and dirty pages.
-const memoryLimitRatio = 0.8
+// minReserve covers the executable, of which about 65 MiB can be resident.
+const minReserve = 96 << 20
+
+// reserve returns the memory that GOMEMLIMIT leaves for the executable, socket buffers and dirty pages.
+func reserve(available uint64) uint64 { return max(available/5, min(minReserve, available/2)) }
 
 // setMemoryLimit derives Go's soft memory limit from the available memory, unless GOMEMLIMIT is set
 // in the environment. Without a limit, uncollected garbage could get the node OOM-killed.
 func setMemoryLimit(log *slog.Logger, available memlimit.Provider) {
-	limit, err := memlimit.Set(memlimit.WithProvider(available), memlimit.WithRatio(memoryLimitRatio))
+	limit, err := memlimit.Set(memlimit.WithRatio(1), memlimit.WithProvider(func() (uint64, error) {
+		bytes, err := available()
+		return bytes - reserve(bytes), err
+	}))
 	if err != nil {
 		log.Debug("cannot determine available memory", "error", err)
 	} else if limit < math.MaxInt64 {

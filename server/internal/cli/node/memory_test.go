@@ -22,6 +22,8 @@ func TestSetMemoryLimit(t *testing.T) {
 		{"no cgroup", "", func() (uint64, error) { return 0, memlimit.ErrNoCgroup }, math.MaxInt64},
 		{"GOMEMLIMIT set", "off", memlimit.Limit(10 << 30), math.MaxInt64},
 		{"cgroup limit", "", memlimit.Limit(10 << 30), 8 << 30},
+		{"small container", "", memlimit.Limit(320 << 20), 224 << 20},
+		{"tiny container", "", memlimit.Limit(128 << 20), 64 << 20},
 	} {
 		t.Setenv("GOMEMLIMIT", tc.env)
 		setMemoryLimit(slog.New(slog.DiscardHandler), tc.available)

@@ -41,7 +41,7 @@ Listening on a non-loopback address requires TLS and authentication, or --insecu
 Each flag below is also a HOLDFAST_* environment variable and a key in the --config file.
 Flags override variables, which override the file. See docs/reference/configuration.md.
 
-By default the node runs with GOGC=400 and sets GOMEMLIMIT to 80% of the memory of
+By default the node runs with GOGC=400 and sets GOMEMLIMIT to at most 80% of the memory of
 its container or machine. Set either variable in the environment to override this.
 
 SIGTERM or SIGINT starts a graceful shutdown: the node transfers leadership, returns an

@@ -13,10 +13,10 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 )
 
-// A node sets GOMEMLIMIT to 80% of its container's memory.
+// These are a container's memory and the GOMEMLIMIT that a node sets in it (see TestSetMemoryLimit).
 const (
 	containerMiB = 320
-	goLimitMiB   = containerMiB * 8 / 10
+	goLimitMiB   = 224
 )
 
 // HF-16.10: no attack takes a node beyond its container's memory or costs another client its lock.
