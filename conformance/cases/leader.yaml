@@ -56,6 +56,27 @@ cases:
       - B: release $b -> ok
       - await $again -> granted
 
+  - name: event stream follows a leader that has reported its own election
+    clauses: [HF-11.7]
+    nodes: 3
+    steps:
+      - A: acquire orders/42 -> granted $a
+      - B: acquire orders/41 -> granted
+      - B: acquire orders/42 -> queued $w
+      - wire B events node=leader within=2s -> calls min=1
+      - wait 600ms # B starts to poll a follower, which becomes the leader in half of the runs
+      - A: release $a -> ok
+      - await $w -> granted $b
+      - start-timer
+      - transfer leadership
+      - wait 200ms
+      - B: acquire orders/43 -> granted
+      - B: acquire orders/44 -> granted
+      - B: acquire orders/42 -> queued $again
+      - wire B events node=leader since=timer within=2s -> calls min=1
+      - B: release $b -> ok
+      - await $again -> granted
+
   - name: leader following can be disabled
     clauses: [HF-11.7]
     nodes: 3

@@ -76,6 +76,9 @@ func (t *Transport) failOver(witness *failover.Monitor, leader string) {
 	endpoints := t.Endpoints()
 	i := max(slices.IndexFunc(endpoints, func(ep *Endpoint) bool { return ep.monitor == witness }), 0)
 	t.leader, t.next = nil, i
+	if leader == "" && t.cfg.FollowLeader && t.cfg.Generic == nil && endpoints[i].monitor == witness { // a leader names no URL
+		t.leader = endpoints[i]
+	}
 	t.mu.Unlock()
 	t.control.Store(nil)
 	t.observeLeader(leader, endpoints[i], true)

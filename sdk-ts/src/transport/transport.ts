@@ -183,7 +183,8 @@ export class Transport {
 
   /** Routes the next attempts to the leader if it may be followed, and otherwise to the witness. */
   #redirect(witness: Endpoint, leader: string): void {
-    this.#leader = this.#control = undefined;
+    this.#leader = leader === "" && this.followLeader ? witness : undefined; // A leader names no URL.
+    this.#control = undefined;
     this.#next = witness;
     this.#observeLeader(leader, witness, true);
   }

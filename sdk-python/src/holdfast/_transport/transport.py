@@ -148,7 +148,8 @@ class Transport:
 
     def redirect(self, witness: Endpoint, leader: str) -> None:
         """Send the next attempts to the leader if it may be followed, and otherwise to the witness."""
-        self._leader = self._sticky = self._direct_route = None
+        self._leader = witness if self._follow and not leader else None  # A leader names no URL.
+        self._sticky = self._direct_route = None
         self.endpoints.prefer(witness)
         self._observe_leader(leader, witness)
 

@@ -256,7 +256,7 @@ public final class Transport implements RpcClient {
   void redirect(Node witness, String leaderAddress) {
     lock.lock();
     try {
-      leader = null;
+      leader = leaderAddress.isEmpty() && config.followLeader ? witness : null; // a leader names no address
       next = Math.max(0, nodes.indexOf(witness));
       controlNode.set(null);
     } finally {
