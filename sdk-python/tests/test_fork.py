@@ -264,12 +264,14 @@ from holdfast._api.core import Core
 url, name = sys.argv[1:]
 client = holdfast.Client(url, call_timeout=20)
 handle = client.lock(name).acquire()
-parked, resume = threading.Event(), threading.Event()
-client._core._engine.call_soon(lambda: (parked.set(), resume.wait()))  # must not wait for the GIL
+# The engine must wait in a system call, as it does when idle, and not for the GIL or a lock. CPython
+# keeps the record of a lock's waiter on its stack, which a thread of the child would overwrite.
+parked, (pipe, resume) = threading.Event(), os.pipe()
+client._core._engine.call_soon(lambda: (parked.set(), os.read(pipe, 1)))
 parked.wait()
 time.sleep(0.05)
 if pid := ctypes.PyDLL(None).fork():
-    resume.set()
+    os.write(resume, b"x")
     sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 
 def slow_reset(core, reset=Core._reset):
