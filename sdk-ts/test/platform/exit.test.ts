@@ -33,6 +33,7 @@ async function program(lock: string, body: string, endpoints = server.urls): Pro
     const client = createClient(options);
     const name = ${JSON.stringify(lock)};
     const lock = client.lock(name);
+    const kept = (globalThis.kept = []); // A handle that is garbage collected causes a warning.
     ${body}`;
   const args = ["--input-type=module", "--eval", code];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { timeout: PROGRAM_TIMEOUT_MS });
@@ -47,8 +48,9 @@ test("a finished program exits and releases its locks, except detached ones", as
   const output = await program(
     n,
     `
-    for (let i = 0; i < 12; i++) await createClient(options).lock(name).shared().acquire();
+    for (let i = 0; i < 12; i++) kept.push(await createClient(options).lock(name).shared().acquire());
     const handle = await lock.shared().acquire();
+    kept.push(handle);
     handle.addEventListener("lost", () => console.log("lost"));
     handle.signal.addEventListener("abort", () => console.log(handle.signal.reason.reason));
     await client.acquireDetached("${detached}", { ttlMs: 600_000 });
@@ -149,7 +151,7 @@ test("a finished program exits although the server does not respond", async () =
   await using frozen = await Server.start();
   const pid = frozen.pids[0]!;
   try {
-    const body = `await lock.acquire(); process.kill(${pid}, "SIGSTOP"); console.log("done");`;
+    const body = `kept.push(await lock.acquire()); process.kill(${pid}, "SIGSTOP"); console.log("done");`;
     assert.equal(await program(uniqueName(), body, frozen.urls), "done");
   } finally {
     process.kill(pid, "SIGCONT");
