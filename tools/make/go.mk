@@ -90,8 +90,10 @@ go-race-concurrent:
 	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
 
 # Fills the Go build cache and the linter's cache for `make lint` and `make race-quick`, and runs no tests.
-.PHONY: precompile
-precompile: go-lint operator-lint $(BUF) plugins
+.PHONY: precompile precompile-tests
+precompile: precompile-tests go-lint operator-lint $(BUF) plugins
+
+precompile-tests:
 	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT_PACKAGES) > /dev/null
 	$(BENCH) list -test -export ./... > /dev/null
 
