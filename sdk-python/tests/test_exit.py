@@ -158,6 +158,45 @@ asyncio.run(main())
     assert list(client.list_locks(name)) == []
 
 
+@pytest.mark.parametrize(
+    "start_close",
+    ["del client, handle; gc.collect()", "asyncio.create_task(client.close(60))"],
+    ids=["collected", "cancelled"],
+)
+async def test_exit_releases_during_a_close(
+    url: str, client: Client, name: str, start_close: str
+) -> None:
+    """The exit's request is slow, so the close that was waiting for the handle finishes first."""
+    program = f"""
+import asyncio, gc, sys, holdfast
+async def main():
+    global handle
+    client = holdfast.AsyncClient(sys.argv[1], ttl=120, follow_leader=False)
+    handle = await client.lock(sys.argv[2]).acquire()
+    {start_close}
+    await asyncio.sleep(0.05)
+asyncio.run(main())
+"""
+
+    async def forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+            while data := await reader.read(65536):
+                if b"/CloseSession" in data:
+                    await asyncio.sleep(0.3)
+                    if reader.at_eof():
+                        return
+                writer.write(data)
+
+    async def proxy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        responses, requests = await asyncio.open_connection("127.0.0.1", urlsplit(url).port)
+        await asyncio.gather(forward(reader, requests), forward(responses, writer))
+
+    async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
+        slow = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        await asyncio.to_thread(run_python, program, slow, name)
+    assert list(client.list_locks(name)) == []
+
+
 def test_exit_does_not_hang_without_a_server() -> None:
     run_python("""
 import holdfast.testing

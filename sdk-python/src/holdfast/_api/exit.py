@@ -112,7 +112,8 @@ def _close(session: Session, *, alone: bool) -> Latch | None:
             state.hold.handles.discard(state)  # this is a release: on_lost must not fire
         detail = "the interpreter is exiting"
         session.end(error(Reason.CLOSED, detail), LostReason.CLOSED, detail)
-        return session.engine.job(session.close_at_server(abandon=False)).done
+        session.close_job = session.engine.job(session.close_at_server(abandon=False))
+        return session.close_job.done
 
 
 def _wait(latches: list[Latch | None], deadline: float) -> None:

@@ -118,8 +118,8 @@ class Shutdown:
                 await _wait_for_job(attempt.job)  # The session may have opened anyway.
             await with_timeout(self._close_sessions(), call_timeout)
             for session in list(self._sessions):
-                if session.abandon_job is not None:
-                    await _wait_for_job(session.abandon_job)
+                if session.close_job is not None:
+                    await _wait_for_job(session.close_job)
         except TimeoutError:
             raise error(
                 Reason.UNAVAILABLE,

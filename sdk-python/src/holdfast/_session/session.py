@@ -90,7 +90,8 @@ class Session:
         self.ended_with_locks = False
         self.ended_with_waits = False  # whether a request was queued at the server
         self.finished = Latch()
-        self.abandon_job: Job[None] | None = None  # reports a locally detected loss to the server
+        # Tells the server of a loss or an exit. It is set with `ended`, and a shutdown waits for it.
+        self.close_job: Job[None] | None = None
         self._anchor: int | None = None  # max over all responses of send time - 0.99 * stamp
         self.expires_ms = 0  # deadline in cluster time, ms
         self.renewed_at = 0  # send time of the latest request known to have renewed the session
@@ -301,11 +302,11 @@ class Session:
                 Reason.SESSION_EXPIRED, f"session {self.id} is lost: {reason.value}: {detail}"
             )
             self.end(cause, reason, detail)
+            if notify_server:
+                self.close_job = self.engine.job(self._abandon())
         in_use = self.ended_with_locks or self.ended_with_waits
         log = self._log.error if in_use else self._log.info
         self.engine.call_soon(log, "session %d is lost: %s: %s", self.id, reason.value, detail)
-        if notify_server:
-            self.abandon_job = self.engine.job(self._abandon())
 
     async def _abandon(self) -> None:
         try:
