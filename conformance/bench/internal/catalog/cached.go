@@ -17,23 +17,21 @@ const (
 // Comparison is what the cached section measures in one language.
 type Comparison struct {
 	Cached, Uncached, Redis Interface
-	HotTarget               float64 // the speed on a hot key, relative to Redis
 }
 
 // Comparisons is in the order of the page.
 var Comparisons = []Comparison{
-	compare("Go", "SDK", "redislock", 100),
-	compare("Java", "blocking", "Redisson", 100),
-	compare("Python", "blocking", "redis-py", 10),
-	compare("TypeScript", "SDK", "redis-semaphore", 10),
+	compare("Go", "SDK", "redislock"),
+	compare("Java", "blocking", "Redisson"),
+	compare("Python", "blocking", "redis-py"),
+	compare("TypeScript", "SDK", "redis-semaphore"),
 }
 
-func compare(language, uncached, redis string, hotTarget float64) Comparison {
+func compare(language, uncached, redis string) Comparison {
 	return Comparison{
-		Cached:    Interface{Name: language + ", cached", Role: SDK, Backend: Holdfast},
-		Uncached:  Interface{Name: language + ", " + uncached, Role: SDK, Backend: Holdfast},
-		Redis:     Interface{Name: language + ", " + redis, Role: Peer, Backend: Redis},
-		HotTarget: hotTarget,
+		Cached:   Interface{Name: language + ", cached", Role: SDK, Backend: Holdfast},
+		Uncached: Interface{Name: language + ", " + uncached, Role: SDK, Backend: Holdfast},
+		Redis:    Interface{Name: language + ", " + redis, Role: Peer, Backend: Redis},
 	}
 }
 
@@ -54,21 +52,18 @@ type Workload struct {
 	Processes   int
 	Callers     []int // of each process
 	GoOnly      bool
-	// Target is the speed of cached locks relative to Redis or, if Overhead is set, to uncached locks. It is 0 if
-	// it depends on the language.
-	Target   float64
-	Overhead bool
+	Overhead    bool // whether cached locks are compared with uncached ones instead of Redis
 }
 
 // Workloads is in the order of the page.
 var Workloads = []Workload{
 	{Name: HotKey, Title: "One hot key", Processes: 1, Callers: []int{1, 64}},
-	{Name: VisitedKey, Title: "The same, and another process takes it once a second", Processes: 1, Callers: []int{1, 64}, Target: 5},
-	{Name: Readers, Title: "16 processes under one shared lock, and a writer every 5 s", Processes: Fleet, Callers: []int{1}, GoOnly: true, Target: 10},
-	{Name: ZipfMix, Title: "1,000 Zipf keys, each used by one of 16 processes", Processes: Fleet, Callers: []int{1}, GoOnly: true, Target: 2},
-	{Name: Alternating, Title: "Two processes alternate on one key", Processes: 2, Callers: []int{1}, GoOnly: true, Target: 0.8, Overhead: true},
-	{Name: Competing, Title: "Two processes compete for one key", Processes: 2, Callers: []int{1}, GoOnly: true, Target: 0.8, Overhead: true},
-	{Name: FreshKeys, Title: "Keys that never repeat", Processes: 1, Callers: []int{1}, GoOnly: true, Target: 0.8, Overhead: true},
+	{Name: VisitedKey, Title: "The same, and another process takes it once a second", Processes: 1, Callers: []int{1, 64}},
+	{Name: Readers, Title: "16 processes under one shared lock, and a writer every 5 s", Processes: Fleet, Callers: []int{1}, GoOnly: true},
+	{Name: ZipfMix, Title: "1,000 Zipf keys, each used by one of 16 processes", Processes: Fleet, Callers: []int{1}, GoOnly: true},
+	{Name: Alternating, Title: "Two processes alternate on one key", Processes: 2, Callers: []int{1}, GoOnly: true, Overhead: true},
+	{Name: Competing, Title: "Two processes compete for one key", Processes: 2, Callers: []int{1}, GoOnly: true, Overhead: true},
+	{Name: FreshKeys, Title: "Keys that never repeat", Processes: 1, Callers: []int{1}, GoOnly: true, Overhead: true},
 }
 
 // Interfaces returns those that take turns in a workload.

@@ -1,16 +1,12 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/catalog"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/results"
 )
-
-// maxVisitorWait is the target, in milliseconds, for the wait of a process that takes another's hot key.
-const maxVisitorWait = 20
 
 // Cached returns the table of cached locks.
 func (p page) Cached() string {
@@ -26,7 +22,7 @@ func (p page) Cached() string {
 			}
 		}
 	}
-	return table(rows, "Workload", "SDK", "Callers", "Cached", "Uncached", "Redis", "Ratio", "Target", "The other's longest wait (ms)")
+	return table(rows, "Workload", "SDK", "Callers", "Cached", "Uncached", "Redis", "Ratio", "The other's longest wait (ms)")
 }
 
 func cachedRow(s results.Section, w catalog.Workload, c catalog.Comparison, callers int) []string {
@@ -43,18 +39,10 @@ func cachedRow(s results.Section, w catalog.Workload, c catalog.Comparison, call
 	if w.Overhead {
 		baseline, baselineName = c.Uncached, "uncached"
 	}
-	ratio, target := rate(c.Cached)/rate(baseline), cmp.Or(w.Target, c.HotTarget)
 	wait := ""
 	if waits := s.At(c.Cached.Name, callers, results.AcquireMax); waits.Count > 0 {
 		visits := s.At(c.Cached.Name, callers, results.Visits).Median * float64(waits.Count)
-		wait = fmt.Sprintf("%s (n = %s)", boldIf(w.Name == catalog.VisitedKey && waits.Max >= maxVisitorWait, number(waits.Max)), exact(visits))
+		wait = fmt.Sprintf("%s (n = %s)", number(waits.Max), exact(visits))
 	}
-	return append(row, boldIf(ratio < target, number(ratio)+"×"), number(target)+"× "+baselineName, wait)
-}
-
-func boldIf(emphasized bool, text string) string {
-	if emphasized {
-		return "**" + text + "**"
-	}
-	return text
+	return append(row, number(rate(c.Cached)/rate(baseline))+"× "+baselineName, wait)
 }

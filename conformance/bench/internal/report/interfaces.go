@@ -63,5 +63,8 @@ func speedup(ratio float64) string {
 	if math.IsNaN(ratio) {
 		return ""
 	}
-	return boldIf(ratio < 1, number(ratio)+"×")
+	if ratio < 1 {
+		return "**" + number(ratio) + "×**"
+	}
+	return number(ratio) + "×"
 }

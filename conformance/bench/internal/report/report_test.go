@@ -116,7 +116,7 @@ func TestTablesShowWhereAPeerWins(t *testing.T) {
 	}
 }
 
-func TestCachedTableShowsMissedTargets(t *testing.T) {
+func TestCachedTableComparesWithEachBaseline(t *testing.T) {
 	var s results.Section
 	for series, rate := range map[string]float64{"Go, cached": 500_000, "Go, SDK": 700, "Go, redislock": 10_000, "Python, cached": 80_000, "Python, redis-py": 4000} {
 		s.AddOperation("hot", series, 1, results.Values{results.Uses: rate})
@@ -129,10 +129,10 @@ func TestCachedTableShowsMissedTargets(t *testing.T) {
 	s.AddOperation("fresh", "Go, SDK", 1, results.Values{results.Uses: 700})
 	text := page{sections: map[string]results.Section{"cached": s}}.Cached()
 	for _, want := range []string{
-		"| One hot key | Go | 1 | 500,000 | 700 | 10,000 | **50×** | 100× Redis |  |",
-		"|  | Python | 1 | 80,000 |  | 4,000 | 20× | 10× Redis |  |",
-		"| Go | 64 | 60,000 |  | 10,000 | 6× | 5× Redis | **25** (n = 8) |",
-		"| Keys that never repeat | Go | 1 | 630 | 700 |  | 0.9× | 0.8× uncached |  |",
+		"| One hot key | Go | 1 | 500,000 | 700 | 10,000 | 50× Redis |  |",
+		"|  | Python | 1 | 80,000 |  | 4,000 | 20× Redis |  |",
+		"| Go | 64 | 60,000 |  | 10,000 | 6× Redis | 25 (n = 8) |",
+		"| Keys that never repeat | Go | 1 | 630 | 700 |  | 0.9× uncached |  |",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the table lacks %q:\n%s", want, text)
