@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	_ "modernc.org/sqlite" // Slow to compile, so it is in the build cache before the snippets need it.
+
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
