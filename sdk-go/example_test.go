@@ -51,7 +51,8 @@ func ExampleWithCached() {
 	account := c.Lock("accounts/7", holdfast.WithCached())
 	for range 1000 { // about one request per second, until another process wants the lock
 		if err := account.Do(ctx, func(ctx context.Context, _ *holdfast.Handle) error { return work(ctx) }); err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			break
 		}
 	}
 }

@@ -135,7 +135,8 @@ func tryResult(h *Handle, err error) (*Handle, bool, error) {
 
 // Do acquires the lock as Acquire does, calls fn, and releases the lock. fn receives a child of ctx
 // that is cancelled when the lock is lost. If fn returns nil but the lock was lost, Do returns a
-// [*LostError]. If the lock is already lost when the grant arrives, fn is not called.
+// [*LostError]. If fn returns the cancellation that the loss has caused, the error wraps both. If the
+// lock is already lost when the grant arrives, fn is not called.
 func (r *request) Do(ctx context.Context, fn func(ctx context.Context, h *Handle) error,
 	opts ...AcquireOption) (err error) {
 	h, err := r.acquire(ctx, r.config(opts), true)
@@ -155,7 +156,18 @@ func (r *request) Do(ctx context.Context, fn func(ctx context.Context, h *Handle
 	if err := h.Check(); err != nil {
 		return err
 	}
-	return h.runBlock(ctx, fn)
+	if err = h.runBlock(ctx, fn); err != nil {
+		return withLoss(err, h.loss())
+	}
+	return nil
+}
+
+// withLoss adds a loss to the error of a function that has stopped because its context was cancelled.
+func withLoss(err, lost error) error {
+	if errors.Is(err, context.Canceled) && errors.Is(lost, ErrLost) && !errors.Is(err, ErrLost) {
+		return fmt.Errorf("%w: %w", err, lost)
+	}
+	return err
 }
 
 // noOptions is shared by all acquires without options, and must not be modified.

@@ -249,6 +249,30 @@ func TestDo(t *testing.T) {
 	})
 }
 
+func TestLossIsReportedWithTheCancellationThatItCaused(t *testing.T) {
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		revoke := func(ctx context.Context, h *Handle) error {
+			synctest.Wait()
+			f.Revoke(h.GrantID(), "")
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		fromDo := c.Lock("a").Do(t.Context(), revoke)
+		fromRun := c.Run(t.Context(), func(ctx context.Context) error {
+			h, err := c.Lock("a").Acquire(ctx)
+			if err != nil {
+				return err
+			}
+			defer h.Release(ctx)
+			return revoke(ctx, h)
+		})
+		for _, err := range []error{fromDo, fromRun} {
+			wantErr(t, err, ErrLost)
+			wantErr(t, err, context.Canceled)
+		}
+	})
+}
+
 // HF-11.3
 func TestDoSkipsFunctionIfLockIsLost(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {

@@ -155,7 +155,8 @@ func (r *runScope) attempt(ctx context.Context, fn func(context.Context) error) 
 		defer r.mu.Unlock()
 		r.done = true
 	}()
-	return fn(ctx)
+	err := fn(ctx)
+	return withLoss(err, context.Cause(ctx))
 }
 
 func (r *runScope) active() bool {
