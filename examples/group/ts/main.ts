@@ -1,7 +1,8 @@
 // Partition groups: one member owns four partitions, and a second takes over two of them.
 //
 // Run with `npm run --prefix sdk-ts example group`.
-import { EventEmitter, on, once } from "node:events";
+import { EventEmitter, on } from "node:events";
+import { aborted } from "node:util";
 
 import { createClient, type Handle } from "@holdfast/client";
 
@@ -14,7 +15,7 @@ const started = on(progress, "started");
 
 async function consume(partition: number, handle: Handle): Promise<void> {
   progress.emit("started", partition);
-  await once(handle.signal, "abort"); // The partition's work goes here.
+  await aborted(handle.signal, handle); // The partition's work goes here.
 }
 
 const stop = new AbortController();

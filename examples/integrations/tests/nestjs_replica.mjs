@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
+import { aborted } from "node:util";
 
 import { Reports } from "../nestjs/dist/app.js";
 import { app } from "../nestjs/dist/main.js";
@@ -24,7 +25,7 @@ const variants = {
   },
   async "run until lost"(handle) {
     console.log("started");
-    await once(handle.signal, "abort");
+    await aborted(handle.signal, handle);
   },
 };
 

@@ -1,7 +1,7 @@
 /** Elections, against a real server and a fake one that injects failures. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { after, before, describe, test, type TestContext } from "node:test";
+import { aborted } from "node:util";
 
 import { Code, ConnectError } from "@connectrpc/connect";
 
@@ -158,7 +158,7 @@ describe("HF-11.45: lead", () => {
         await election.proclaim("b");
         return (await election.leader())?.value;
       }
-      await Promise.all([once(handle.signal, "abort"), other.admin.revokeGrant(handle.ref)]);
+      await Promise.all([aborted(handle.signal, handle), other.admin.revokeGrant(handle.ref)]);
       if (tokens.length === 1) throw new Error("only logged");
       return "ignored";
     });
@@ -170,7 +170,7 @@ describe("HF-11.45: lead", () => {
   test("the loss of another lock is the function's own failure", async () => {
     const election = client.election(uniqueName());
     const revoked = async (inner: Handle): Promise<void> => {
-      await Promise.all([once(inner.signal, "abort"), other.admin.revokeGrant(inner.ref)]);
+      await Promise.all([aborted(inner.signal, inner), other.admin.revokeGrant(inner.ref)]);
     };
     await assert.rejects(election.lead("a", () => client.lock(uniqueName()).using(revoked)), { reason: "LOST" });
     assert.equal(await election.leader(), undefined);
@@ -183,7 +183,7 @@ describe("HF-11.45: lead", () => {
       const stop = new AbortController();
       const lead = (): Promise<string | undefined> =>
         own.election(n).lead("a", { signal: stop.signal }, async (handle) => {
-          await once(handle.signal, "abort");
+          await aborted(handle.signal, handle);
           return (await other.election(n).leader())?.value;
         });
       const leading = lead();
@@ -226,7 +226,7 @@ test("an observer recovers from an outage", async (t) => {
         async *watchLocks(_, { signal }) {
           watches++;
           yield { kind: LockEventKind.PROGRESS };
-          await once(signal, "abort");
+          await aborted(signal, signal);
         },
         getLock() {
           if (watches === 1) throw rejection(ErrorReason.NO_QUORUM);

@@ -1,8 +1,8 @@
 /** HF-11.42 to HF-11.44: partition groups, against a real server. The tests mostly wait, so they run concurrently. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { aborted } from "node:util";
 
 import { NodeClient } from "../../src/api/client.js";
 import { Core } from "../../src/api/core.js";
@@ -65,7 +65,7 @@ class TestGroup {
       this.starts++;
       this.#active.add(partition);
       owned.set(partition, handle);
-      await once(handle.signal, "abort");
+      await aborted(handle.signal, handle);
       await this.linger();
       owned.delete(partition);
       this.#active.delete(partition);
@@ -182,7 +182,7 @@ describe("partition groups", { concurrency: true }, () => {
     let calls = 0;
     const failing = admin.group(name, 2).run(async (_, handle) => {
       if (++calls === 2) throw new RangeError("own");
-      await once(handle.signal, "abort");
+      await aborted(handle.signal, handle);
       throw new Error("only logged");
     });
     const lazy = admin.group(uniqueName(), 1).run(() => [1].values());

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { aborted } from "node:util";
 
 import { ErrorReason } from "../../src/gen/holdfast/v1/errors_pb.js";
 import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
@@ -91,7 +92,7 @@ test("a renewal reveals a loss to the function and to the locks that share its t
   const { ref } = await other.acquireDetached(name, { ttlMs: 3000 });
   const work = client.under(ref, async (grant) => {
     const inner = await client.reentrantLock(name).acquire();
-    await Promise.all([once(grant.signal, "abort"), other.admin.revokeGrant(ref)]);
+    await Promise.all([aborted(grant.signal, grant), other.admin.revokeGrant(ref)]);
     assert.equal(inner.lostReason, "revoked");
   });
   await assert.rejects(work, { lostReason: "revoked" });
@@ -150,7 +151,7 @@ test("a close waits for the function, and then reports the grant as lost", async
       return "finished";
     });
     const outcome = work.catch((e: unknown) => (e as LostError).lostReason);
-    await once(started.signal, "abort");
+    await aborted(started.signal, started);
     await own.close({ timeoutMs });
     assert.equal(await outcome, expected);
   }
@@ -169,7 +170,7 @@ test("a grant that cannot be renewed expires locally, and its session is left al
     });
     service(SessionService, { closeSession: () => (closes++, {}) });
   });
-  await assert.rejects(isolated.under("1-2", (grant) => once(grant.signal, "abort")), { lostReason: "expired" });
+  await assert.rejects(isolated.under("1-2", (grant) => aborted(grant.signal, grant)), { lostReason: "expired" });
   await isolated.close();
   assert.ok(requestIds.length > 1);
   assert.deepEqual([new Set(requestIds), closes], [new Set([0n]), 0]);

@@ -1,5 +1,5 @@
 /** A complete client on a virtual clock, connected to an in-memory server. */
-import { once } from "node:events";
+import { aborted } from "node:util";
 
 import { createRouterTransport } from "@connectrpc/connect";
 
@@ -97,7 +97,7 @@ export class ClientFixture {
     yield { cluster: CLUSTER };
     while (!signal.aborted) {
       yield* this.#events.splice(0);
-      await Promise.race([once(signal, "abort"), new Promise<void>((resolve) => (this.#wakeStream = resolve))]);
+      await Promise.race([aborted(signal, signal), new Promise<void>((resolve) => (this.#wakeStream = resolve))]);
     }
   }
 
