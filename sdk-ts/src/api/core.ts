@@ -191,7 +191,7 @@ export class Core {
     );
     const session = new Session(response, timing, this.sessionContext(transport));
     for (const old of this.#sessions) {
-      if (old.ended !== undefined) void old.abandoning.then(() => this.#sessions.delete(old));
+      if (old.ended !== undefined) void old.closeCall.then(() => this.#sessions.delete(old));
     }
     this.#sessions.add(session);
     transport.onEpoch = (ref) => session.checkEpoch(ref);
@@ -229,7 +229,7 @@ export class Core {
       for (const session of [...this.#sessions].reverse()) {
         for (const hold of session.holds.values()) hold.markReleased();
         await session.close(deadline.signal);
-        await raceAbort(deadline.signal, session.abandoning);
+        await raceAbort(deadline.signal, session.closeCall);
       }
     } catch (e) {
       const cause = deadline.toError(e, "close session", this.#router?.current.lastError);
@@ -268,7 +268,7 @@ export class Core {
       await settle(opening?.session);
       if (!release) this.#held.leaveToExpire(opening?.session);
       await opening?.session?.close(deadline.signal);
-      for (const session of this.#sessions) await session.abandoning;
+      for (const session of this.#sessions) await session.closeCall;
     } catch (e) {
       const description = "close session (locks remain until it expires)";
       throw deadline.toError(e, description, router.current.lastError);

@@ -62,8 +62,8 @@ export class Session implements SessionControl {
   readonly lifetime = new AbortController();
   /** The error that ended the session, or undefined while it is alive. */
   ended: HoldfastError | undefined;
-  /** Resolves when the attempt to close a lost session on the server has finished. */
-  abandoning: Promise<void> = Promise.resolve();
+  /** Resolves when the attempt to close the session on the server has finished, whether or not it succeeded. */
+  closeCall: Promise<void> = Promise.resolve();
   /** The exponentially smoothed round-trip time. */
   rttMs: number;
   /** Whether a renewal is overdue. */
@@ -228,7 +228,7 @@ export class Session implements SessionControl {
     error.expiredIdle = reason === "expired" && [...this.holds.values()].every((hold) => hold.cache?.idle);
     this.#end(error, reason, detail);
     this.context.log.error?.(message);
-    if (notifyServer) this.abandoning = this.#abandon();
+    if (notifyServer) this.closeCall = this.#abandon();
   }
 
   async #abandon(): Promise<void> {
@@ -262,7 +262,9 @@ export class Session implements SessionControl {
   async close(signal: AbortSignal): Promise<void> {
     if (this.ended !== undefined) return;
     this.stop();
-    await this.closeAtServer(false, signal);
+    const call = this.closeAtServer(false, signal);
+    this.closeCall = call.catch(() => undefined); // a close of the client must not abort the release at exit
+    await call;
   }
 
   async closeAtServer(abandon: boolean, signal: AbortSignal): Promise<void> {

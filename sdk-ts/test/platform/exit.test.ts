@@ -118,6 +118,17 @@ test("a close waits for a running block, but not for a handle that nothing can b
   assert.deepEqual([output, await holders(n)], ["true\nclosed", 0]);
 });
 
+test("a close waits for the release at exit", async () => {
+  const n = uniqueName();
+  const output = await program(
+    n,
+    `
+    kept.push(await lock.acquire());
+    kept[0].signal.addEventListener("abort", () => client.close().then(() => console.log("closed")));`,
+  );
+  assert.deepEqual([output, await holders(n)], ["closed", 0]);
+});
+
 test("HF-11.26: exiting waives the minimum hold of a grant that no caller received", async (t) => {
   const [n, node] = [uniqueName(), new URL(server.urls[0] ?? "")];
   // Delays responses, so that the program finishes before its grant arrives.
