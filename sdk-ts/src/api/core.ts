@@ -53,6 +53,8 @@ const EXIT_TIMEOUT_MS = 2000;
 
 export class Core {
   readonly log: Logger;
+  /** Logs a warning that explains a hang or a lost error. Without a logger, it goes to the console. */
+  readonly warn: (message: string) => void;
   /** Aborted when a close starts. */
   readonly closing = new AbortController();
   /** Aborted when a close stops waiting for held locks. */
@@ -81,10 +83,9 @@ export class Core {
     this.scope = platform.createContext<Scope>();
     this.declared = platform.createContext<DeclarationScope>();
     this.log = safeLogger(config.logger);
-    // These warnings explain hangs, so they must be visible without configuration.
-    const warn = (message: string): void => safeLogger(config.logger ?? console).warn?.(message);
-    this.#held = new HeldHandles(this, warn);
-    this.#blocked = new BlockedWaits(warn);
+    this.warn = (message) => safeLogger(config.logger ?? console).warn?.(message);
+    this.#held = new HeldHandles(this, this.warn);
+    this.#blocked = new BlockedWaits(this.warn);
     this.#cache = new LockCache(platform, config.telemetry);
     this.clusterCheck = new ClusterCheck(platform, credentials, this.log, this.lifetime.signal);
     this.#redirectPolicy = new RedirectPolicy(this.#baseUrls, config.trustedHosts, credentials);

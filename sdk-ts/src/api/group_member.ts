@@ -7,7 +7,7 @@ import { type GroupLayout, GroupView } from "./group_view.js";
 import type { Handle } from "./interfaces.js";
 import { checkEagerResult } from "./lazy.js";
 import { withLock } from "./scope.js";
-import { isFinal } from "./terms.js";
+import { isFinal, retryWarner, warnAboutLateFailure } from "./terms.js";
 
 /** A member below its quota polls, because a thaw or the end of a lock delay produces no event. */
 const POLL_INTERVAL_MS = 1000;
@@ -25,6 +25,7 @@ export interface GroupRun {
 export class Member {
   readonly #leaving = new AbortController();
   readonly #view: GroupView;
+  readonly #warnAboutRetry: (message: string) => void;
   /** Each partition from the start of its try-acquire until its release. */
   readonly #tasks = new Map<number, Promise<void>>();
   /** The tasks whose try-acquire is pending. */
@@ -42,6 +43,7 @@ export class Member {
     private readonly permit: Handle,
   ) {
     this.#view = new GroupView(core, group.layout, permit.grantId, this.#leaving.signal);
+    this.#warnAboutRetry = retryWarner(core);
   }
 
   /** Works until the permit's signal is aborted or its release is requested, and every partition has been released. */
@@ -140,7 +142,7 @@ export class Member {
     } catch (e) {
       // Unlike `signal`, the getter also notices a deadline that has just passed.
       if (!handle.signal.aborted) this.group.fail(e);
-      else if (!isCausedBy(e, signal)) this.core.log.warn?.(`the function of ${handle.name} failed while stopping: ${String(e)}`);
+      else warnAboutLateFailure(this.core, handle, e);
     }
     await stopped;
   }
@@ -154,7 +156,7 @@ export class Member {
     }
     const now = this.core.platform.clock();
     // Thousands of try-acquires may fail together.
-    if (this.#trying.size <= 1) this.core.log.warn?.(`group ${this.group.layout.name}: retrying after ${String(e)}`);
+    if (this.#trying.size <= 1) this.#warnAboutRetry(`group ${this.group.layout.name}: retrying after ${String(e)}`);
     this.#view.candidates.clear();
     this.#pollAt = Math.max(this.#pollAt, now + Math.max(POLL_INTERVAL_MS, HoldfastError.is(e) ? e.retryAfterMs : 0));
   }
@@ -162,9 +164,4 @@ export class Member {
 
 function abortOnReleaseRequest(handle: Handle, controller: AbortController): void {
   handle.addEventListener("releaserequested", () => controller.abort(new Error(`the release of ${handle.name} was requested`)));
-}
-
-/** Node's APIs wrap the reason of a signal in an `AbortError`. */
-function isCausedBy(e: unknown, signal: AbortSignal): boolean {
-  return e === signal.reason || (e instanceof Error && e.cause === signal.reason);
 }

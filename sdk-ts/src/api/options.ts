@@ -58,8 +58,9 @@ export interface ClientOptions {
    */
   trustedHosts?: readonly string[] | undefined;
   /**
-   * The destination of log messages, such as `console`. By default, only two warnings go to the console: for an
-   * acquire that waits for its own client, and for locks that are still held when `close` stops waiting.
+   * The destination of log messages, such as `console`. By default, only some warnings go to the console: for an
+   * acquire that waits for its own client, a handle that is garbage collected, locks that are still held when `close`
+   * stops waiting, and the failures that `lead` and groups do not throw. Their retries appear there once a minute.
    */
   logger?: Logger | undefined;
   /** Tracing and metrics hooks, such as `openTelemetry()` from `@holdfast/client/otel`. Default: none. */

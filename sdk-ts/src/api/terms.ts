@@ -7,6 +7,8 @@ import type { Core } from "./core.js";
 import type { AcquireOptions, Handle } from "./interfaces.js";
 import { withLock } from "./scope.js";
 
+const MIN_CONSOLE_INTERVAL_MS = 60_000;
+
 const FINAL_REASONS: Reason[] = [
   "INVALID_NAME",
   "INVALID_MODE",
@@ -29,6 +31,25 @@ export function isFinal(e: unknown): boolean {
   return !HoldfastError.is(e) || FINAL_REASONS.includes(e.reason);
 }
 
+/** Returns a function that warns about a retry. A logger gets every message, and the console one a minute. */
+export function retryWarner(core: Core): (message: string) => void {
+  let quietUntil = -Infinity;
+  return (message) => {
+    const now = core.platform.clock();
+    if (core.config.logger === undefined && now < quietUntil) return;
+    quietUntil = now + MIN_CONSOLE_INTERVAL_MS;
+    core.warn(message);
+  };
+}
+
+/** Warns about the error of a function whose signal was aborted, unless that error only reports the abort. */
+export function warnAboutLateFailure(core: Core, handle: Handle, e: unknown): void {
+  if (HoldfastError.is(e, "LOST", "CANCELLED", "CLOSED")) return;
+  const reason: unknown = handle.signal.reason;
+  if (e === reason || (e instanceof Error && (e.cause === reason || e.name === "AbortError"))) return;
+  core.warn(`the function of ${handle.name} failed while stopping: ${String(e)}`);
+}
+
 /**
  * Runs a function as the block of a background acquire, and starts again if the acquire fails transiently or the lock
  * is lost before the function ends. `options.signal` and a close also abort the signal of the handle.
@@ -41,6 +62,7 @@ export async function holdAcrossLosses<T>(
 ): Promise<T> {
   const stop = new Deadline(Infinity, [options.signal, core.closing.signal]);
   const { signal } = stop;
+  const warnAboutRetry = retryWarner(core);
   try {
     for (let failures = 1; !signal.aborted; failures++) {
       const term = { began: false, lost: false };
@@ -51,6 +73,9 @@ export async function holdAcrossLosses<T>(
           term.began = true;
           try {
             return await fn(handle);
+          } catch (e) {
+            if (HoldfastError.is(handle.validityError(), "LOST")) warnAboutLateFailure(core, handle, e);
+            throw e;
           } finally {
             unlink();
             // The handle decides, because the function may also fail with the loss of one of its own locks.
@@ -60,7 +85,9 @@ export async function holdAcrossLosses<T>(
       } catch (e) {
         if (term.began ? !term.lost : isFinal(e)) throw e;
         if (term.lost) failures = 1;
-        if (!signal.aborted) core.log.warn?.(`${term.lost ? "lost" : "failed to acquire"} ${claim.name}; retrying: ${String(e)}`);
+        if (signal.aborted) break;
+        if (term.lost) core.log.warn?.(`lost ${claim.name}; retrying: ${String(e)}`);
+        else warnAboutRetry(`failed to acquire ${claim.name}; retrying: ${String(e)}`);
         await core.processRef.until(sleep(retryDelay(failures, term.lost ? undefined : e), signal));
       }
     }

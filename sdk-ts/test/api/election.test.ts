@@ -1,6 +1,7 @@
 /** Elections, against a real server and a fake one that injects failures. */
 import assert from "node:assert/strict";
 import { after, before, describe, test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { aborted } from "node:util";
 
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -214,6 +215,41 @@ describe("HF-11.45: lead", () => {
     f.overrides.clear();
     assert.equal(await leading, "led");
     assert.match(f.warnings[0]!, /failed to acquire boss; retrying/);
+  });
+
+  test("without a logger, the console gets one failed campaign a minute", async (t) => {
+    const f = new ClientFixture({ logger: undefined });
+    const warn = t.mock.method(console, "warn", () => undefined);
+    const times = [0, 59_999, 60_000];
+    const counts: number[] = [];
+    t.mock.method(f.core, "acquire", () => {
+      counts.push(warn.mock.callCount());
+      const now = times.shift();
+      f.now = now ?? f.now;
+      return Promise.reject(new HoldfastError(now === undefined ? "CLOSED" : "UNAVAILABLE", "injected"));
+    });
+    await assert.rejects(f.client.election("boss").lead("a", () => undefined), { reason: "CLOSED" });
+    assert.deepEqual(counts, [0, 1, 1, 2]);
+    assert.match(String(warn.mock.calls[0]?.arguments[0]), /failed to acquire boss; retrying/);
+  });
+
+  test("without a logger, the console gets a failure after a loss, but no abort error", async (t) => {
+    const f = new ClientFixture({ logger: undefined });
+    t.after(() => f.client.close({ release: true }));
+    const warn = t.mock.method(console, "warn", () => undefined);
+    const endings: ((handle: Handle) => unknown)[] = [
+      (handle) => handle.check(),
+      ({ signal }) => sleep(1, undefined, { signal }),
+      () => Promise.reject(new TypeError("own")),
+    ];
+    await f.client.election("boss").lead("a", async (handle) => {
+      const end = endings.shift();
+      if (end === undefined) return;
+      await Promise.all([aborted(handle.signal, handle), f.emitLoss(handle)]);
+      await end(handle);
+    });
+    const logged = warn.mock.calls.map((call) => String(call.arguments[0]));
+    assert.deepEqual(logged, ["holdfast: the function of boss failed while stopping: TypeError: own"]);
   });
 });
 

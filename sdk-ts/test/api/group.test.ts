@@ -8,7 +8,7 @@ import { NodeClient } from "../../src/api/client.js";
 import { Core } from "../../src/api/core.js";
 import { GroupLayout, GroupView } from "../../src/api/group_view.js";
 import { resolveConfig } from "../../src/api/options.js";
-import { type Client, createClient, type Handle } from "../../src/index.js";
+import { type Client, createClient, type Handle, HoldfastError } from "../../src/index.js";
 import { nodePlatform } from "../../src/platform/node.js";
 import { ClientFixture } from "../support/client_fixture.js";
 import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
@@ -200,6 +200,23 @@ describe("partition groups", { concurrency: true }, () => {
     await assert.rejects(admin.group(group.name, 3).run(() => undefined), { reason: "PERMITS_MISMATCH" });
     await assert.rejects(admin.group("a//b", 3).run(() => undefined), { reason: "INVALID_NAME" });
   });
+});
+
+test("without a logger, the console gets a repeated failure once, and a function's failure but no abort error", async (t) => {
+  await using client = createClient({ endpoints: server.url });
+  const warn = t.mock.method(console, "warn", () => undefined);
+  const listings = t.mock.method(GroupView.prototype, "listPartitions");
+  for (const call of [0, 1]) listings.mock.mockImplementationOnce(() => Promise.reject(new HoldfastError("UNAVAILABLE", "injected")), call);
+  const stop = new AbortController();
+  let started = 0;
+  await client.group(uniqueName(), 2).run({ signal: stop.signal }, async (partition, handle) => {
+    if (++started === 2) stop.abort();
+    await aborted(handle.signal, handle);
+    if (partition === 0) throw new TypeError("own");
+    await sleep(1, undefined, { signal: handle.signal });
+  });
+  const logged = warn.mock.calls.map((call) => String(call.arguments[0]));
+  assert.match(logged.join("\n"), /^.*retrying after .*injected\n.*parts\/0 failed while stopping: TypeError: own$/);
 });
 
 test("two members divide 1,100 partitions", async (t) => {
