@@ -129,6 +129,8 @@ export class Member {
     abortOnReleaseRequest(handle, stop);
     handle.abortWith(stop.signal);
     this.#running.set(partition, stop);
+    const scope = this.core.scope.get();
+    if (scope?.handle === handle) scope.permit = this.permit;
     const stopped = new Promise<void>((resolve) => {
       onAbort(signal, () => {
         this.#running.delete(partition);

@@ -310,6 +310,8 @@ export interface Scope {
   ended: boolean;
   /** The handles to release when it ends, because it has outlasted their `run`. */
   leftovers?: Handle[];
+  /** In the block of a group's partition, the member's permit. It encloses the block only for a close (HF-11.9). */
+  permit?: Handle;
 }
 
 /** Options for acquiring a lock. Durations are in milliseconds. */

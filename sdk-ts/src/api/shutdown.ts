@@ -52,7 +52,9 @@ export class HeldHandles {
    */
   async drain(timeoutMs: number): Promise<void> {
     const scope = activeScope(this.core);
-    const callers = [...handlesOf(runningBlocks(scope)), ...(scope?.attempt?.newest(Infinity) ?? [])];
+    const blocks = runningBlocks(scope);
+    const permits = blocks.flatMap((block) => block.permit ?? []);
+    const callers = [...handlesOf(blocks), ...permits, ...(scope?.attempt?.newest(Infinity) ?? [])];
     const own = new Set(callers.map((handle) => handle.clientRef).filter((handle) => this.#handles.has(handle)));
     const deadline = new Deadline(timeoutMs, []);
     const removeExitHook = this.core.platform.onExit?.(() => {

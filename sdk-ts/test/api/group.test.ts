@@ -125,6 +125,25 @@ describe("partition groups", { concurrency: true }, () => {
     await assert.rejects(a.client.group(group.name, 1).run(() => undefined), { reason: "CLOSED" });
   });
 
+  test("a close in a function waits for the other partitions, but not for the permit", async (t) => {
+    const name = uniqueName();
+    const client = createClient({ endpoints: server.url, logger: { warn: () => undefined } });
+    t.after(() => admin.admin.revokeSession(sessionId));
+    let [started, closed, sessionId] = [0, false, 0n];
+    const done = client.group(name, 2).run(async (partition, handle) => {
+      started++;
+      sessionId = handle.sessionId;
+      if (partition === 1) return aborted(handle.signal, handle);
+      await eventually(() => started === 2);
+      await client.close({ timeoutMs: Infinity });
+      closed = true;
+    });
+    await eventually(() => closed);
+    await done;
+    const locks = await Promise.all(["members", "parts/0", "parts/1"].map((lock) => admin.getLock(`${name}/${lock}`)));
+    assert.deepEqual(locks.map((lock) => lock.holdersTotal), [1, 1, 0]);
+  });
+
   test("a member recovers from the loss or requested release of a partition, and never runs it twice", async (t) => {
     const group = new TestGroup(t, 2);
     group.linger = () => sleep(200);
