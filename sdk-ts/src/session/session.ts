@@ -223,7 +223,7 @@ export class Session implements SessionControl {
    */
   markLost(reason: LostReason, detail: string, notifyServer: boolean): void {
     if (this.ended !== undefined) return;
-    const message = `session ${this.id} is lost: ${reason}: ${detail}`;
+    const message = `session ${this.id} is lost: ${reason}${detail ? `: ${detail}` : ""}`;
     const error = new HoldfastError("SESSION_EXPIRED", message);
     error.expiredIdle = reason === "expired" && [...this.holds.values()].every((hold) => hold.cache?.idle);
     this.#end(error, reason, detail);

@@ -440,3 +440,11 @@ test("HF-11.5: a conversion from S to IX succeeds if it is cancelled during the 
   await settle();
   assert.deepEqual([h.claims[0].mode, f.requests], ["intention-exclusive", ["acquire a", "convert", "convert"]]);
 });
+
+test("a session that is lost without a detail is logged with its reason alone", async (t) => {
+  const errors: string[] = [];
+  const f = new ClientFixture({ logger: { error: (message) => void errors.push(message) } });
+  t.after(() => f.client.close({ release: true }));
+  (await f.core.session()).endedByServer("EXPIRED", "");
+  assert.deepEqual(errors, ["holdfast: session 1 is lost: expired"]);
+});
