@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from conftest import eventually, fails_with, in_thread, waiters
+from conftest import eventually, fails_with, in_thread, run_python, waiters
 from holdfast import AsyncClient, AsyncHandle, Cancel, Client, Handle, Reason
 from holdfast._api import terms
 from holdfast._errors import error
@@ -136,3 +136,45 @@ async def test_task_finishes_before_the_release(url: str, name: str, end: str) -
             with fails_with(Reason.CLOSED):
                 await lead
         assert (held_at_end, second.released) == ([False, True], True)
+
+
+def test_end_of_asyncio_run_lets_the_cleanup_finish(url: str, other: Client, name: str) -> None:
+    program = """
+import asyncio, sys, holdfast
+client, started, held = holdfast.AsyncClient(sys.argv[1]), asyncio.Queue(), []
+async def serve(*args):
+    started.put_nowait(None)
+    try:
+        await asyncio.Event().wait()
+    finally:
+        for _ in range(20):  # A second cancellation would arrive within a few iterations.
+            await asyncio.sleep(0)
+        held.append(args[-1].held)
+async def main():
+    calls = client.election(sys.argv[2] + "/e").lead("me", serve), client.group(sys.argv[2], 1).run(serve)
+    for task in [asyncio.create_task(call) for call in calls]:
+        await started.get()
+asyncio.run(main())
+assert held == [True, True], held
+"""
+    run_python(program, url, name)
+    assert not other.get_lock(name).holders
+
+
+async def test_stop_is_not_lost_in_a_timeout_of_the_function(url: str, name: str) -> None:
+    timed_out = asyncio.Event()
+
+    async def serve(_: AsyncHandle) -> None:
+        async with asyncio.timeout(0):
+            try:
+                await asyncio.Event().wait()
+            finally:
+                timed_out.set()
+                await asyncio.Event().wait()
+
+    async with AsyncClient(url) as client:
+        lead = asyncio.create_task(client.election(name).lead("me", serve))
+        await timed_out.wait()
+        lead.cancel()
+        await asyncio.wait([lead], timeout=20)
+        assert lead.cancelled()

@@ -82,10 +82,18 @@ class AsyncWorker:
             return result
 
         task = asyncio.create_task(run())
+        # Only code that cancels all tasks, like the end of `asyncio.run`, reaches this one. A second
+        # cancellation would then abort the function's cleanup. `task.cancelling()` alone cannot
+        # show that, because it also counts a timeout within the function.
+        sentinel = asyncio.create_task(asyncio.wait({task}))
+
+        def cancel_once() -> None:
+            if not (sentinel.cancelling() and task.cancelling()):
+                task.cancel()
 
         def cancel() -> None:
             with contextlib.suppress(RuntimeError):  # the caller's loop is closed
-                task.get_loop().call_soon_threadsafe(task.cancel)
+                task.get_loop().call_soon_threadsafe(cancel_once)
 
         stop._latch.add(cancel)
         cancelled: asyncio.CancelledError | None = None
