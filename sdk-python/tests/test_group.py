@@ -1,6 +1,7 @@
 """Partition groups (HF-11.42 to HF-11.44)."""
 
 import asyncio
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -175,3 +176,53 @@ async def test_async_member_shares_with_a_blocking_one(url: str, other: Client, 
             await member
         assert (held_at_end, [h.released for h in handles]) == ([True, True], [True, True])
     blocking.leave()
+
+
+def test_close_in_a_function_waits_only_for_the_other_partitions(
+    client: Client, other: Client, name: str
+) -> None:
+    both = threading.Barrier(2)
+
+    def consume(partition: int, handle: Handle, stop: Cancel) -> None:
+        both.wait()
+        if partition == 0:
+            client.close(600)
+        stop.wait()
+
+    with fails_with(Reason.CLOSED):
+        in_thread(lambda: client.group(name, 2).run(consume))()
+    locks = ("members", "parts/0", "parts/1")
+    assert [other.get_lock(f"{name}/{lock}").holders_total for lock in locks] == [1, 1, 0]
+
+
+async def test_close_that_cancels_its_own_function_leaves(url: str, other: Client, name: str) -> None:
+    held_at_end = []
+
+    async def consume(partition: int, handle: AsyncHandle) -> None:
+        try:
+            await client.close(600)
+        finally:
+            await asyncio.sleep(0.05)
+            held_at_end.append(handle.held)
+
+    async with AsyncClient(url) as client:
+        with fails_with(Reason.CLOSED):
+            await client.group(name, 1).run(consume)
+    assert (held_at_end, other.get_lock(name).holders_total) == ([True], 0)
+
+
+async def test_close_in_a_cancelled_function_does_not_wait_for_the_permit(url: str, name: str) -> None:
+    leave = Cancel()
+
+    async def consume(partition: int, handle: AsyncHandle) -> None:
+        try:
+            leave.cancel()
+            await asyncio.Event().wait()
+        finally:
+            await client.close(600)
+
+    client = AsyncClient(url)
+    member = asyncio.create_task(client.group(name, 1).run(consume, cancel=leave))
+    done, _ = await asyncio.wait([member], timeout=30)
+    await client.close(release=True)
+    assert [task.result() for task in done] == [None]

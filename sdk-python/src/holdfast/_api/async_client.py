@@ -30,7 +30,7 @@ from .detached import Detached
 from .election import AsyncElection
 from .group import AsyncGroup
 from .options import DEFAULT_CLOSE_TIMEOUT, DEFAULTS, Cancel, Options, Seconds
-from .ownership import enclosing_handles
+from .ownership import outlasting_handles
 from .pool import AsyncPool
 from .run import run
 from .under import AsyncBorrowedGrant, AsyncUnder
@@ -371,7 +371,7 @@ class AsyncClient:
         Repeated calls wait for the first one. Raises `UnavailableError` if the session cannot be
         closed; it then expires.
         """
-        await self._core.close(_strategy, timeout, release, enclosing_handles(self._core))
+        await self._core.close(_strategy, timeout, release, outlasting_handles(self._core))
 
     async def __aenter__(self) -> Self:
         return self

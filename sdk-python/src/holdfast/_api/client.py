@@ -30,7 +30,7 @@ from .election import Election
 from .group import Group
 from .lock import Lock, RLock, Semaphore
 from .options import DEFAULT_CLOSE_TIMEOUT, DEFAULTS, Cancel, Options, Seconds
-from .ownership import enclosing_handles
+from .ownership import outlasting_handles
 from .pool import Pool
 from .run import run
 from .under import BorrowedGrant, Under
@@ -358,7 +358,7 @@ class Client:
         In a signal handler that has interrupted the SDK itself, this only starts the shutdown,
         which continues after the handler returns.
         """
-        run_blocking(self._core.close(_strategy, timeout, release, enclosing_handles(self._core)))
+        run_blocking(self._core.close(_strategy, timeout, release, outlasting_handles(self._core)))
 
     def __enter__(self) -> Self:
         return self

@@ -25,6 +25,7 @@ from .core import Core
 from .handle import begin_release, check
 from .options import Cancel, Options
 from .reads import EndOfStream, Watcher, get_lock, list_locks
+from .scope import Owner
 from .terms import is_final
 from .workers import Worker, cancelled_by, run_block
 
@@ -226,6 +227,18 @@ class Member:
         ):
             begin_release(self._core, self._permit)
 
+    def _exempt_permit_from_close(self, owner: Owner, stop: Cancel) -> None:
+        """Keep a close in a partition's function from waiting for the permit, which waits for it."""
+
+        def exempt() -> None:
+            owner._permit = self._permit
+
+        if self._core.asynchronous:
+            # Before the stop, a close cancels the task that awaits it, so the member can leave.
+            stop._latch.add(exempt)
+        else:
+            exempt()
+
     async def _own(self, partition: int, surplus: Latch) -> None:
         """Try to acquire a partition, and work on it until it must be given up."""
         core, state = self._core, HandleState(in_block=True)
@@ -236,6 +249,7 @@ class Member:
             causes = (surplus, self._leaving._latch, state.loss, state.release_requested)
             with cancelled_by(*causes) as stop:
                 stop._latch.add(functools.partial(self._post, self._share.stopping, partition))
+                self._exempt_permit_from_close(owner, stop)
                 body = functools.partial(self._work, partition, stop)
                 await run_block(core, self._worker, state, owner, body)
         except BusyError:

@@ -42,6 +42,12 @@ def enclosing_handles(core: Core) -> list[HandleState]:
     return _active(s for block in blocks(core) for s in (*block.owner._ancestors, block.state))
 
 
+def outlasting_handles(core: Core) -> list[HandleState]:
+    """Return the handles that cannot be released while the caller waits for a close (HF-11.9)."""
+    permits = [block.owner._permit for block in blocks(core) if block.owner._permit is not None]
+    return enclosing_handles(core) + permits
+
+
 def remember(core: Core, state: HandleState, owner: Owner, *, reentrant: bool) -> None:
     """Record a handle that the caller has acquired outside a block."""
     with core.lock:

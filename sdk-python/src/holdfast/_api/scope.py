@@ -36,6 +36,8 @@ class Owner:
         # Both are ordered outermost first, and no handle is in both.
         self._parents: tuple[HandleState, ...] = ()
         self._enclosing: tuple[HandleState, ...] = ()
+        # The permit of a group's member, which outlasts this owner's partition. No request lists it.
+        self._permit: HandleState | None = None
 
     @property
     def _ancestors(self) -> tuple[HandleState, ...]:
