@@ -178,3 +178,18 @@ async def test_stop_is_not_lost_in_a_timeout_of_the_function(url: str, name: str
         lead.cancel()
         await asyncio.wait([lead], timeout=20)
         assert lead.cancelled()
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_close_in_the_function_announces_no_campaign(
+    client: Client, name: str, fails: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    def serve(*_: object) -> None:
+        client.close()
+        if fails:
+            raise ValueError("only logged")
+
+    with fails_with(Reason.CLOSED):
+        client.election(name).lead("me", serve)
+    assert "acquired again" not in caplog.text
+    assert ("only logged" in caplog.text) == fails

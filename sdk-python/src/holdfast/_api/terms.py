@@ -62,7 +62,10 @@ async def repeat_terms[T](
             if os.getpid() != pid:  # The child must not compete with its parent.
                 raise error(Reason.CLOSED, f"{claim.name}: the process has forked") from e.__cause__
             failures = 1
-            log.warning("%s will be acquired again: %s", claim.name, e, exc_info=e.__cause__)
+            if not core.closing.is_set() and (opts.cancel is None or not opts.cancel.cancelled):
+                log.warning("%s will be acquired again: %s", claim.name, e, exc_info=e.__cause__)
+            elif (cause := e.__cause__) is not None:
+                log.warning("the function for %s failed as it stopped", claim.name, exc_info=cause)
         finally:
             state.dispose()
         await strategy.wait(opts.latch, core.closing, timeout=retry_delay(failures, failure))
