@@ -193,3 +193,18 @@ def test_close_in_the_function_announces_no_campaign(
         client.election(name).lead("me", serve)
     assert "acquired again" not in caplog.text
     assert ("only logged" in caplog.text) == fails
+
+
+def test_signal_handler_resigns_with_cancel(url: str, other: Client, name: str) -> None:
+    program = """
+import signal, sys, holdfast
+leave = holdfast.Cancel()
+signal.signal(signal.SIGTERM, lambda *_: leave.cancel())
+def serve(handle, stop):
+    signal.raise_signal(signal.SIGTERM)
+    return stop.wait() and handle.held
+with holdfast.Client(sys.argv[1]) as client:
+    assert client.election(sys.argv[2]).lead("me", serve, cancel=leave)
+"""
+    run_python(program, url, name)
+    assert other.election(name).leader() is None

@@ -236,6 +236,8 @@ class Election(_Candidate):
         """Campaign with `value`, and call `fn(handle, stop)` on this thread for each term.
 
         `stop` is cancelled when the term is lost, `cancel` is triggered or the client is closed.
+        A signal handler should trigger `cancel`. If it closes the client while it has interrupted
+        `fn`, the close cannot wait for `fn`, and the lock remains until the session expires.
 
         If `fn` ends while it still leads, this resigns, and returns its result or raises its
         exception. After a loss, it waits for `fn`, logs its exception and campaigns again. Another
