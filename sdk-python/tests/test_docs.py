@@ -43,6 +43,24 @@ def test_snippet(url: str, number: int) -> None:
     run(url, "-c", SNIPPETS[number].replace("http://127.0.0.1:7480", url))
 
 
+def test_thread_snippet_outlasts_a_cancellation(url: str) -> None:
+    (snippet,) = [s for s in SNIPPETS if "def finish_in_thread" in s]
+    check = """
+import threading
+async def check():
+    proceed = threading.Event()
+    task = asyncio.create_task(finish_in_thread(proceed.wait))
+    await asyncio.sleep(0)
+    task.cancel()
+    done, _ = await asyncio.wait([task], timeout=0.05)
+    proceed.set()
+    await asyncio.wait([task])
+    assert not done and task.cancelled()
+asyncio.run(check())
+"""
+    run(url, "-c", snippet + check)
+
+
 def test_serverless_recipe(url: str) -> None:
     guide = (ROOT / "docs/guides/integrations.md").read_text()
     (recipe,) = re.findall(CODE_BLOCK, guide.split("\n## Serverless functions\n")[1])

@@ -315,6 +315,9 @@ class AsyncElection(_Candidate):
         That task is cancelled with the caller's, and when the term is lost, `cancel` is triggered or
         the client is closed. The lock is released only after it has ended.
 
+        Cancellation does not stop a thread of `asyncio.to_thread`, which can then overlap with the
+        next leader. Shield the future of `run_in_executor` instead, and wait for it in `finally`.
+
         If `fn` ends while it still leads, this resigns, and returns its result or raises its
         exception. After a loss, it waits for `fn`, logs its exception and campaigns again. Another
         process may already lead by then, so fence writes with the handle's token.

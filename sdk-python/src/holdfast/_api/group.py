@@ -106,6 +106,9 @@ class AsyncGroup(_GroupBase):
         released only after `fn` has returned. If `fn` returns earlier, the member keeps the
         partition and does not call it again. Each call of `run` is a separate member.
 
+        Cancellation does not stop a thread of `asyncio.to_thread`, which can then overlap with the
+        next owner. Shield the future of `run_in_executor` instead, and wait for it in `finally`.
+
         The member stops all functions, waits for them and leaves if:
 
         - `cancel` is triggered. This call then returns.
