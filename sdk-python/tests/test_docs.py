@@ -61,6 +61,11 @@ asyncio.run(check())
     run(url, "-c", snippet + check)
 
 
+def test_group_snippet_prints(url: str) -> None:
+    (snippet,) = [s for s in SNIPPETS if "client.group(" in s]
+    assert "working on" in run(url, "-c", snippet.replace("http://127.0.0.1:7480", url))
+
+
 def test_serverless_recipe(url: str) -> None:
     guide = (ROOT / "docs/guides/integrations.md").read_text()
     (recipe,) = re.findall(CODE_BLOCK, guide.split("\n## Serverless functions\n")[1])
