@@ -64,3 +64,20 @@ async def test_background_wait_is_warned_only_in_the_holders_task(
                 with pytest.raises(BusyError):
                     await lock.acquire()
     assert "the same thread or task" in caplog.text
+
+
+@pytest.mark.parametrize("background", [False, True])
+def test_wait_for_permits_is_not_told_to_reenter(
+    client: Client, name: str, background: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    cancel, semaphore = Cancel(), client.semaphore(name, 1)
+    handle = semaphore.acquire()
+    with ThreadPoolExecutor() as pool:
+        warned = pool.submit(eventually, lambda: "has waited" in caplog.text)
+        warned.add_done_callback(lambda _: cancel.cancel())
+        with fails_with(Reason.CANCELLED):
+            semaphore.acquire(background=background, cancel=cancel)
+        warned.result()
+    assert "permits are not reentrant" in caplog.text
+    assert "rlock" not in caplog.text
+    assert handle.held

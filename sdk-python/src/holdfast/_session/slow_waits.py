@@ -22,6 +22,10 @@ _OWN_CALLER = (
     "the acquire of %s has waited over %g s for %s, which the same thread or task holds; "
     "release that lock first, or enter it with rlock() or parent= of the same client"
 )
+_OWN_PERMITS = (
+    "the acquire of %s has waited over %g s for %s, of which this process holds permits; permits "
+    "are not reentrant, so if the holder is waiting for it, take them all in one acquire"
+)
 
 
 class _Session(SessionControl, Protocol):
@@ -74,13 +78,15 @@ def _warn(session: _Session, slow: list[Op], holder: _Session, log: logging.Logg
         holds = [hold for hold in holder.holds.values() if hold.handles and not hold.warned]
     for op, hold in _blocked(slow, holds):
         hold.warned = True
-        session.engine.call_soon(
-            log.warning,
-            _OWN_CLIENT if _is_related(op, hold) else _OWN_CALLER,
-            op.label,
-            WARN_AFTER,
-            hold.name,
-        )
+        session.engine.call_soon(log.warning, _message(op, hold), op.label, WARN_AFTER, hold.name)
+
+
+def _message(op: Op, hold: Hold) -> str:
+    wanted = {claim.name for claim in claims_from_proto(op.request.claims) if claim.take}
+    if any(claim.take and claim.name in wanted for claim in hold.claims):
+        otherwise = ", and otherwise use background=True" if _is_related(op, hold) else ""
+        return _OWN_PERMITS + otherwise
+    return _OWN_CLIENT if _is_related(op, hold) else _OWN_CALLER
 
 
 def _is_related(op: Op, hold: Hold) -> bool:
