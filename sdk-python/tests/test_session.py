@@ -36,6 +36,16 @@ async def test_local_deadline_allows_for_drift_and_margin() -> None:
     assert env.transport.closed == [True]  # The session was abandoned on the server.
 
 
+async def test_loss_without_a_detail_ends_with_its_reason(caplog: pytest.LogCaptureFixture) -> None:
+    env = SessionHarness()
+    await acquire_hold(env)
+    env.session.ended_by_server("EXPIRED", "")
+    await run_ready_tasks()
+    expected = f"session {env.session.id} is lost: expired"
+    assert env.session.ended.message == expected
+    assert expected in caplog.messages
+
+
 async def test_margin_is_two_round_trips() -> None:
     env = SessionHarness(trip_ms=100)
     assert env.session.valid_until(env.session.expires_ms) - env.start == int(29.7e9) - 200 * MS

@@ -295,18 +295,17 @@ class Session:
         With `notify_server`, also abandon it on the server, so that waiters need not wait for its
         expiry.
         """
+        why = f"{reason.value}: {detail}" if detail else reason.value
         with self.lock:
             if self.ended is not None:
                 return
-            cause = error(
-                Reason.SESSION_EXPIRED, f"session {self.id} is lost: {reason.value}: {detail}"
-            )
+            cause = error(Reason.SESSION_EXPIRED, f"session {self.id} is lost: {why}")
             self.end(cause, reason, detail)
             if notify_server:
                 self.close_job = self.engine.job(self._abandon())
         in_use = self.ended_with_locks or self.ended_with_waits
         log = self._log.error if in_use else self._log.info
-        self.engine.call_soon(log, "session %d is lost: %s: %s", self.id, reason.value, detail)
+        self.engine.call_soon(log, "session %d is lost: %s", self.id, why)
 
     async def _abandon(self) -> None:
         try:
