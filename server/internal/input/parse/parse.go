@@ -62,12 +62,45 @@ func Secret(s string) (string, error) {
 	return s, Text(s)
 }
 
+// Name is like Visible for each segment of a lock name or prefix.
+func Name(s string) error {
+	for segment := range strings.SplitSeq(s, "/") {
+		if err := Visible(segment); err != nil {
+			return fmt.Errorf("has a segment that %w", err)
+		}
+	}
+	return nil
+}
+
+const unexpanded = "contains a variable that has not been expanded"
+
+var (
+	templatePattern = regexp.MustCompile(`\$[{(]|\{\{`)
+	variablePattern = regexp.MustCompile(templatePattern.String() + `|(^|/)\$[A-Za-z_]|^%\w+%`)
+)
+
+// Literal refuses ${NAME}, $(NAME) and {{ NAME }}. It accepts $SYS and %2E%2E, which occur in lock names.
+func Literal(s string) error {
+	if templatePattern.MatchString(s) {
+		return errors.New(unexpanded)
+	}
+	return nil
+}
+
+// Address is like Literal for a host, with or without a scheme and port. It also refuses $NAME and %NAME%.
+func Address(s string) error {
+	if variablePattern.MatchString(s) {
+		return errors.New(unexpanded)
+	}
+	return nil
+}
+
 var pathSlips = []struct {
 	pattern *regexp.Regexp
 	problem string
 }{
 	{regexp.MustCompile(`^~[\w.-]*(/|$)`), "begins with a ~ that no shell has expanded; write the full path"},
-	{regexp.MustCompile(`\$[{(]|(^|/)\$[A-Za-z_]|^%\w+%|\{\{`), "contains a variable that has not been expanded"},
+	{variablePattern, unexpanded},
 	{regexp.MustCompile(`^--`), "begins with --, so it looks like a flag that follows a missing value"},
 	{regexp.MustCompile(`\s#(\s|$)`), "contains a # comment, which would be part of the path"},
 	{regexp.MustCompile(`(?i)^([a-z][a-z0-9+.-]+://|(s3|gs|azblob|file|https?|awskms):)`), "looks like a URL, but would be used as a local path"},
@@ -111,10 +144,16 @@ func URL(s string) (*url.URL, error) {
 
 var decimalPattern = regexp.MustCompile(`^([-+]?)(?:0_?)*(\d+(?:_\d+)*)$`)
 
+// ErrNotInteger is the error for a number such as 10.000, which is ten to some readers and ten thousand to others.
+var ErrNotInteger = errors.New("must be an integer in decimal digits, without a point or an exponent")
+
 // Decimal returns an integer without leading zeros, a plus sign or underscores, so that no other parser can
 // take it for an octal number. It refuses other bases.
 func Decimal(s string) (string, error) {
 	match := decimalPattern.FindStringSubmatch(s)
+	if match == nil && floatPattern.MatchString(s) {
+		return "", ErrNotInteger
+	}
 	if match == nil {
 		return "", errors.New("must be an integer in decimal digits")
 	}

@@ -98,13 +98,15 @@ func (w *walker) visit(node *yaml.Node, depth int) error {
 }
 
 // useDecimal makes 010 mean ten instead of eight. It turns 0x10 into text, which a numeric field refuses.
+// YAML takes 08 for a float, so this makes it an integer too.
 func useDecimal(node *yaml.Node) {
-	if node.ShortTag() != "!!int" {
+	tag := node.ShortTag()
+	if tag != "!!int" && tag != "!!float" {
 		return
 	}
 	if digits, err := parse.Decimal(node.Value); err == nil {
-		node.Value = digits
-	} else if node.Style&yaml.TaggedStyle == 0 {
+		node.Value, node.Tag = digits, ""
+	} else if tag == "!!int" && node.Style&yaml.TaggedStyle == 0 {
 		node.Tag = "!!str"
 	}
 }

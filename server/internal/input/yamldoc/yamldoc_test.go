@@ -10,12 +10,12 @@ import (
 
 // HF-13.1
 func TestNumbersAreDecimal(t *testing.T) {
-	root, err := Parse(strings.NewReader(`[&n 010, *n, -010, 1_000, 0x10, 0o10, "010"]`))
+	root, err := Parse(strings.NewReader(`[&n 010, *n, -010, 1_000, 0x10, 0o10, "010", 08, 0.5]`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []any
-	if err := root.Decode(&got); err != nil || !reflect.DeepEqual(got, []any{10, 10, -10, 1000, "0x10", "0o10", "010"}) {
+	if err := root.Decode(&got); err != nil || !reflect.DeepEqual(got, []any{10, 10, -10, 1000, "0x10", "0o10", "010", 8, 0.5}) {
 		t.Errorf("got %#v, %v", got, err)
 	}
 }
