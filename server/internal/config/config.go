@@ -10,7 +10,7 @@
 //	env:"NAME"      variable after HOLDFAST_, if it is not the flag in upper case
 //	secret:"true"   has no flag, and is never printed
 //	hidden:"true"   is left out of --help and the reference
-//	protects:"true" is off if empty, so an empty flag is refused as an unset shell variable
+//	protects:"true" is off if empty, so an empty flag or key in the file is refused as a slip
 //
 // A setting can be a string, bool, number, time.Duration, encoding.TextUnmarshaler, a pointer to one
 // of these (nil if unset), or a []string. It can also be a map or a list of tagged structs, which has

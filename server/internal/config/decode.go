@@ -118,6 +118,8 @@ func convert(from, to reflect.Type, value any) (any, error) {
 	case to.Kind() == reflect.Bool:
 		want = "true or false"
 		value, err = strconv.ParseBool(text)
+	case from.Kind() == reflect.Float64 && (zero.CanInt() || zero.CanUint()): // text is 10 for YAML's 10.000
+		err = parse.ErrNotInteger
 	case zero.CanInt():
 		want = "an integer in decimal digits"
 		value, err = parse.Int(text, to.Bits())
@@ -131,6 +133,9 @@ func convert(from, to reflect.Type, value any) (any, error) {
 		return nil, errors.New("must be a string; quote values that look like numbers or booleans")
 	case to.Kind() == reflect.Slice && from.Kind() == reflect.String:
 		value = parse.List(text)
+	}
+	if errors.Is(err, parse.ErrNotInteger) {
+		return nil, err
 	}
 	if err != nil {
 		return nil, cmp.Or(parse.Text(text), errors.New("must be "+want))

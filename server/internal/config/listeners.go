@@ -75,7 +75,8 @@ func (c *Config) validateListeners() error {
 		}
 		used[l.address] = l.key
 	}
-	if _, err := parse.URL(c.Client.Advertise); err != nil && c.Client.Advertise != "" {
+	_, err := parse.URL(c.Client.Advertise)
+	if err := cmp.Or(parse.Address(c.Client.Advertise), err); err != nil && c.Client.Advertise != "" {
 		return Errorf("example: https://n1.example.com:7480", "client.advertise: %v", err)
 	}
 	if c.Peer.Advertise == "" {
@@ -85,6 +86,9 @@ func (c *Config) validateListeners() error {
 }
 
 func checkHost(flag, host string) error {
+	if err := parse.Address(host); err != nil {
+		return Errorf("", "--%s %q: %v", flag, host, err)
+	}
 	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err != nil && strings.ContainsAny(host, ":/") {
 		return Errorf("set the port with --client-port, or use --client-"+flag+" and --peer-"+flag,
 			"--%s %q: must be a host name or IP address without a port", flag, host)
@@ -93,6 +97,9 @@ func checkHost(flag, host string) error {
 }
 
 func checkAddress(key, address string) error {
+	if err := parse.Address(address); err != nil {
+		return Errorf("", "%s %q: %v", key, address, err)
+	}
 	_, port, _ := net.SplitHostPort(address) // port is empty on error
 	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
 		return Errorf("example: 10.0.0.1:7480", "%s %q: must be host:port, with a port between 1 and 65535", key, address)

@@ -91,13 +91,12 @@ func load(root reflect.Value, flags *pflag.FlagSet, getenv func(string) string) 
 			{f.env(), f.envValue(getenv)},
 		}
 		if f.hasFlag() && flags.Changed(f.flag()) {
-			text := flags.Lookup(f.flag()).Value.String()
-			if text == "" && f.protects() {
-				return Errorf("check the shell variable, or omit the setting to run without it", "--%s: is empty", f.flag())
-			}
-			sources = append(sources, source{"--" + f.flag(), text})
+			sources = append(sources, source{"--" + f.flag(), flags.Lookup(f.flag()).Value.String()})
 		}
 		for _, s := range sources {
+			if s.value == "" && f.protects() {
+				return Errorf("check the variable or template behind it, or omit the setting to run without it", "%s: is empty", s.name)
+			}
 			if !f.secret() && parse.ContainsSecret(fmt.Sprint(s.value)) { // errors and logs quote paths and names
 				return Errorf("save the secret in a file, and pass its path", "%s: must not contain a token or a private key", s.name)
 			}

@@ -192,6 +192,15 @@ func TestSlipsAreRefusedInEverySource(t *testing.T) {
 		{args: "--tls-dir="}:                      "--tls-dir: is empty",
 		{args: "--admin-token-file="}:             "--admin-token-file: is empty",
 		{args: "--backup-url="}:                   "--backup-url: is empty",
+		{file: `encryption: {key: ""}`}:           "node.yaml: encryption.key: is empty",
+		{file: `tls: {dir: ""}`}:                  "tls.dir: is empty",
+		{file: `auth: {admin_token_file: ""}`}:    "auth.admin_token_file: is empty",
+		{file: `backup: {url: ""}`}:               "backup.url: is empty",
+		{file: "history: {max_size_mib: 10.000}"}: "history.max_size_mib: must be an integer in decimal digits, without a point",
+		{env: "HOLDFAST_CLIENT_PORT=7.480"}:       "without a point",
+		{args: "--advertise $(POD_IP)"}:           `--advertise "$(POD_IP)": contains a variable`,
+		{args: "--peer-advertise $POD_IP:7481"}:   "contains a variable",
+		{args: "--client-advertise http://$(IP)"}: "client.advertise: contains a variable",
 		{args: "--encryption-key ~/key"}:          "begins with a ~",
 		{args: "--client-advertise n1:7480"}:      "client.advertise: must be an http",
 	} {
@@ -202,6 +211,14 @@ func TestSlipsAreRefusedInEverySource(t *testing.T) {
 	for _, in := range []input{{file: "client_port: 07400"}, {env: "HOLDFAST_CLIENT_PORT=07400"}, {args: "--client-port 07400"}} {
 		if got := in.mustLoad(t).ClientPort; got != 7400 {
 			t.Errorf("%+v: got port %d, want 7400", in, got)
+		}
+	}
+}
+
+func TestFractionalSettingAcceptsAPoint(t *testing.T) {
+	for text, want := range map[string]float64{"0.250": 0.25, "1.0": 1} {
+		if got := *(input{file: "tracing: {sample_ratio: " + text + "}"}).mustLoad(t).Tracing.SampleRatio; got != want {
+			t.Errorf("%s: got %v, want %v", text, got, want)
 		}
 	}
 }
