@@ -93,6 +93,9 @@ func checkPolicyYAML(node *yaml.Node, path string) error {
 	if isZero(node) && quotaLimitPath.MatchString(path) {
 		return fmt.Errorf("line %d: %s must be at least 1; omit it for no limit, or remove the role to deny access", node.Line, path)
 	}
+	if _, err := parse.Decimal(cmp.Or(node.Alias, node).Value); errors.Is(err, parse.ErrNotInteger) && integerPath.MatchString(path) {
+		return fmt.Errorf("line %d: %s %w", node.Line, path, err)
+	}
 	switch node.ShortTag() {
 	case "!!null":
 		return fmt.Errorf("line %d: %s has no value", node.Line, path)
@@ -113,6 +116,7 @@ func checkPolicyYAML(node *yaml.Node, path string) error {
 
 var (
 	quotaLimitPath   = regexp.MustCompile(`quotas\[\d+]\.(max\w+|rate)$`)
+	integerPath      = regexp.MustCompile(`(?i)\.(max_?(sessions|grants|waiters|watches|bytes)|rate|burst|permits|rank|resize)$`)
 	lockCountPath    = regexp.MustCompile(`(?i)\.(max_?waiters|permits|rank)$`)
 	lockDurationPath = regexp.MustCompile(`(?i)\.((min|max)_?(ttl|hold)|lock_?delay)$`)
 )
@@ -126,6 +130,9 @@ func isZero(node *yaml.Node) bool {
 // normalizeLockSetting rewrites a duration such as 1h30m in seconds, as JSON requires. It rejects 0, which
 // would inherit the value of a shorter prefix instead of overriding it.
 func normalizeLockSetting(node *yaml.Node, path string) error {
+	if isZero(node) && strings.HasSuffix(path, ".resize") { // the only setting that is not inherited
+		return fmt.Errorf("line %d: %s must be at least 1; omit it to keep the semaphore's own size, or freeze the name", node.Line, path)
+	}
 	zero := isZero(node) && lockCountPath.MatchString(path)
 	if isKey := strings.HasSuffix(path, "."+node.Value); !isKey && lockDurationPath.MatchString(path) {
 		d, err := str2duration.ParseDuration(node.Value)
