@@ -6,6 +6,7 @@
 package slips
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -34,7 +35,7 @@ func Subject(subject string) error {
 	if parse.ContainsSecret(subject) {
 		return errors.New("contains a secret instead of a name")
 	}
-	if err := parse.Text(subject); err != nil {
+	if err := cmp.Or(parse.Text(subject), parse.Literal(subject)); err != nil {
 		return err
 	}
 	kind, name, _ := strings.Cut(subject, ":")
@@ -59,18 +60,10 @@ func Subject(subject string) error {
 
 // Prefix checks a prefix of lock names. The error does not quote it.
 func Prefix(prefix string) error {
-	switch {
-	case strings.Contains(prefix, policy.Wildcard):
+	if strings.Contains(prefix, policy.Wildcard) {
 		return errors.New("contains *, which is not a wildcard in a prefix; name each prefix, or their common parent")
-	case strings.Contains(prefix, "${"):
-		return errors.New("contains a variable that has not been expanded")
 	}
-	for segment := range strings.SplitSeq(prefix, "/") {
-		if err := parse.Visible(segment); err != nil {
-			return fmt.Errorf("has a segment that %w", err)
-		}
-	}
-	return nil
+	return cmp.Or(parse.Literal(prefix), parse.Name(prefix), parse.Text(prefix))
 }
 
 // Slip is one suspect value in a policy.

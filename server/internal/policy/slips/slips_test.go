@@ -35,6 +35,8 @@ func TestSubject(t *testing.T) {
 		"cert:ops\u00a0":          "white space",
 		"cert:o\u200bps":          "U+200B",
 		`group:corp:"Site Ops"`:   "quotes",
+		"group:corp:${GROUP}":     "variable",
+		"oidc:corp:{{ sub }}":     "variable",
 		"cert:CN=ops":             "without CN=",
 		"spiffe://example.org/a/": "SPIFFE",
 	})
@@ -43,9 +45,10 @@ func TestSubject(t *testing.T) {
 // HF-15.1
 func TestPrefix(t *testing.T) {
 	wantCauses(t, Prefix, map[string]string{
-		"": "", "tenants/a b/cron": "", "{user1}/cart": "",
+		"": "", "tenants/a b/cron": "", "{user1}/cart": "", "$SYS/a": "", "%2E%2E": "", `users/"bob"`: "",
 
 		"tenants/*/cron": "wildcard", "*.lock": "wildcard", "team-${ENV}": "variable", "jobs\u00a0/a": "white space",
+		"“jobs”": "quotes", "'jobs/a'": "quotes", "{{ .Values.team }}/jobs": "variable", "$(TEAM)/jobs": "variable",
 	})
 }
 
