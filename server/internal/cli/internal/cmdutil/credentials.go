@@ -1,7 +1,9 @@
 package cmdutil
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"os"
 
@@ -81,9 +83,7 @@ func (f *authFlags) load(endpoints []string, stderr io.Writer) (credentials.Toke
 			f.source, err = credentials.Static(value)
 		}
 	case credentials.EnvTokenFile, "--auth-token-file":
-		if err = parse.Path(value); err == nil {
-			f.source, err = credentials.File(value)
-		}
+		f.source, err = tokenFile(value)
 	default:
 		f.runner, f.source = newTokenRunner(value, stderr)
 	}
@@ -91,6 +91,22 @@ func (f *authFlags) load(endpoints []string, stderr io.Writer) (credentials.Toke
 		return nil, exit.Usagef("", "%s: %v", origin, err)
 	}
 	return f.source, nil
+}
+
+// tokenFile is like credentials.File, but refuses slips in the path and in the token that the file has now.
+func tokenFile(path string) (credentials.TokenSource, error) {
+	if err := parse.Path(path); err != nil {
+		return nil, err
+	}
+	source, err := credentials.File(path)
+	if err != nil {
+		return nil, err
+	}
+	token, err := source.Token(context.Background())
+	if err := cmp.Or(err, parse.Text(token)); err != nil {
+		return nil, fmt.Errorf("the token in %s %w", path, err)
+	}
+	return source, nil
 }
 
 func (f *authFlags) close() {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/input/textfile"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth"
@@ -55,7 +56,10 @@ func newAdminToken(config Config) (*adminToken, error) {
 }
 
 func parseAdminToken(token string) (*Hash, error) {
-	token = strings.TrimSpace(token)
+	token, err := parse.Secret(token)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %w", err, errBadAdminToken)
+	}
 	if len(token) < minAdminTokenBytes || len(token) > maxAdminTokenBytes || strings.HasPrefix(token, TokenPrefix) ||
 		strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
 		return nil, errBadAdminToken

@@ -114,6 +114,7 @@ func TestInvalidConfig(t *testing.T) {
 	for want, config := range map[string]Config{
 		"32 to 1024":                {AdminToken: strings.Repeat("a", 31)},
 		"not an API token":          {AdminTokenFile: tempFile(t, GenerateToken().Secret)},
+		"enclosed in quotes":        {AdminTokenFile: tempFile(t, `"`+GenerateAdminToken()+"\"\r\n")},
 		"no such file":              {AdminTokenFile: "missing"},
 		"not both":                  {AdminToken: GenerateAdminToken(), AdminTokenFile: "file"},
 		"auth.admins[0]":            {Admins: []string{"billing"}},
