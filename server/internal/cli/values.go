@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"strings"
@@ -30,7 +31,7 @@ func parseValues(cmd *cobra.Command) {
 	})
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			if err := checkPaths(cmd, args); err != nil {
+			if err := cmp.Or(checkEmptyFlags(cmd), checkPaths(cmd, args)); err != nil {
 				return err
 			}
 			return run(cmd, args)
@@ -67,6 +68,18 @@ func normalizeDuration(s string) (string, error) {
 func normalizeFloat(s string) (string, error) {
 	_, err := parse.Float(s)
 	return s, err
+}
+
+// checkEmptyFlags refuses an empty value, as from an unset shell variable, where a command would otherwise act on
+// another target, as another principal or without a safeguard. For example, `cluster recover --to ""` would
+// rewrite --dir instead of a copy.
+func checkEmptyFlags(cmd *cobra.Command) error {
+	for _, name := range []string{"namespace", "auth-token-file", "auth-token-command", "dir", "to", "cluster", "encryption-key"} {
+		if f := cmd.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
+			return exit.Usagef("check the shell variable, or omit the flag", "--%s: is empty", name)
+		}
+	}
+	return nil
 }
 
 // pathArgsPattern matches the usage line of a command whose arguments are paths, and captures their name.

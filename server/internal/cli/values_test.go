@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -69,5 +71,36 @@ func TestPathsWithSlipsAreRefused(t *testing.T) {
 		if code != exit.Usage || !strings.Contains(out.String(), "carriage return") {
 			t.Errorf("%s: exit code %d: %s", line, code, &out)
 		}
+	}
+}
+
+// HF-13.1
+func TestEmptyFlagsThatRedirectACommandAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"freeze --all --reason x --namespace", "thaw --all --auth-token-file", "thaw --all --auth-token-command", "cluster recover --dir",
+		"cluster recover --dir a --to", "backup restore a.hfb --dir a --cluster", "backup restore a.hfb --dir a --encryption-key",
+	} {
+		var out strings.Builder
+		args := strings.Fields(line)
+		want := args[len(args)-1] + ": is empty"
+		code := run(t.Context(), "", append(args, "", "--endpoints=http://127.0.0.1:1"), nil, &out, &out)
+		if code != exit.Usage || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: got exit code %d and %q, want %q", line, code, &out, want)
+		}
+	}
+}
+
+// HF-13.1
+func TestQuotedTokenInAFileIsRefused(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(path, []byte("\"hunter2\" \r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	code := run(t.Context(), "", []string{"ls", "--auth-token-file", path, "--endpoints=http://127.0.0.1:1"}, nil, &out, &out)
+	if code != exit.Usage || !strings.Contains(out.String(), "enclosed in quotes") || strings.Contains(out.String(), "hunter2") {
+		t.Errorf("exit code %d: %s", code, &out)
 	}
 }
