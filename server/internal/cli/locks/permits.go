@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/input/parse"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
@@ -50,6 +51,9 @@ func (f *permitFlags) checkPermits(cmd *cobra.Command) error {
 		return exit.Usagef("for example --item pixel --item iphone", "--item must not be empty")
 	}
 	for i, item := range f.items {
+		if err := parse.Visible(item); err != nil {
+			return exit.Usagef("", "--item %q %v", item, err)
+		}
 		if slices.Contains(f.items[:i], item) {
 			return exit.Usagef("list each item once", "--item %q is repeated, so it would have two holders", item)
 		}
@@ -63,8 +67,14 @@ func (f *permitFlags) checkPermits(cmd *cobra.Command) error {
 	return nil
 }
 
-// checkNames rejects several numbered semaphores, because there is only one place to report slots.
+// checkNames rejects a name that looks like another, whose holders it would not exclude. It also rejects several
+// numbered semaphores, because there is only one place to report slots.
 func (f *permitFlags) checkNames(names []string) error {
+	for _, name := range names {
+		if err := parse.Name(name); err != nil {
+			return exit.Usagef("", "lock name %q %v", name, err)
+		}
+	}
 	if f.numbered && len(names) > 1 {
 		return exit.Usagef("repeat --item for each item, and nest commands to use several pools", "--numbered and --item take one name")
 	}
