@@ -115,7 +115,7 @@ func lockInModel(m *model.Table, namespace, name string) string {
 		}
 	}
 	permits, taken := m.Semaphore(namespace, name)
-	fmt.Fprintf(&b, totalsFormat, holders, waiters, min(taken, permits), permits)
+	fmt.Fprintf(&b, totalsFormat, holders, waiters, taken, permits)
 	return b.String()
 }
 

@@ -271,12 +271,12 @@ func Freezes(t *locktable.Table, namespace string) (views []lockcmd.FreezeView) 
 // PermitUsage describes a semaphore. It is zero for a name that is not in use as one (HF-27.8).
 type PermitUsage struct {
 	Permits uint32
-	Taken   uint32 // by holders and tombstones; at most Permits
+	Taken   uint32 // by holders and tombstones; can exceed Permits after a resize or a recovery
 }
 
 func permitUsage(l *state.Lock) PermitUsage {
 	if s := l.Semaphore; s != nil {
-		return PermitUsage{Permits: s.Permits, Taken: uint32(min(s.Taken, int64(s.Permits)))}
+		return PermitUsage{Permits: s.Permits, Taken: uint32(min(s.Taken, math.MaxInt32))} // Java reads it as an int
 	}
 	return PermitUsage{}
 }
