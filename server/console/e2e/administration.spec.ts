@@ -159,6 +159,10 @@ test("an administrator creates, edits and deletes a quota", async ({ page, clust
   await signIn("admin", "quotas");
   await button(page, "New quota…").click();
   await page.getByRole("textbox", { name: "Name" }).fill("small");
+  await page.getByLabel("Sessions").fill("10.000");
+  await button(page, "Preview").click();
+  await expect(page.getByLabel("Sessions")).toHaveAccessibleDescription(/without a point/);
+  await expect(changes).toBeHidden();
   await page.getByLabel("Sessions").fill("1");
   await button(page, "Preview").click();
   await expect(changes.locator("tbody tr")).toHaveText(["Sessions201", "Grants200Unlimited"]);

@@ -37,6 +37,9 @@ const KINDS = [
   { value: "principal", label: "Principal" },
 ];
 
+/** The browser accepts 10.000 as the integer 10, although its author may mean ten thousand. */
+const limitProblem = (text = "") => (/[.e]/i.test(text) ? "Must be an integer, without a point or an exponent" : "");
+
 /** The draft has only the limits that were typed, so after a reload the others have their current values. */
 function QuotaForm({ base, original }: { base: Base; original?: Quota }) {
   const { policy } = base;
@@ -98,6 +101,8 @@ function QuotaForm({ base, original }: { base: Base; original?: Quota }) {
             max={field === "maxBytes" ? Number.MAX_SAFE_INTEGER : 2 ** 32 - 1}
             label={field === "maxBytes" ? `${title} in bytes` : title}
             placeholder={field === "burst" ? "As the rate" : "Unlimited"}
+            ref={(input) => input?.setCustomValidity(limitProblem(typed[field]))}
+            error={limitProblem(typed[field])}
             value={typed[field] ?? String(entry[field] || "")}
             onChange={(event) => type(field, event.target.value)}
           />
