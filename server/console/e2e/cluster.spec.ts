@@ -1,5 +1,5 @@
-import { fromJson, toBinary } from "@bufbuild/protobuf";
-import { GetStatusResponseSchema } from "@gen/cluster_pb";
+import { create, fromJson, toBinary } from "@bufbuild/protobuf";
+import { DiagnoseResponseSchema, FindingSeverity, GetStatusResponseSchema } from "@gen/cluster_pb";
 import { expect } from "@playwright/test";
 import { button, expectAccessible, navigate, panel, row, submitToken, test } from "./support/fixtures";
 import { createChain } from "./support/workload";
@@ -41,6 +41,29 @@ test("an overload is announced on the overview, with a link to its causes", asyn
   await page.unrouteAll({ behavior: "wait" });
   await expect(page.getByRole("banner")).toContainText("Healthy");
   await expect(notice).toBeHidden();
+});
+
+test("the doctor merges equal findings, and checks again when the status changes", async ({
+  page,
+  cluster,
+  signIn,
+}) => {
+  let message = "before";
+  await page.route("**/Diagnose", (route) => {
+    const findings = ["disk", "clock"].map((check) => ({ check, message, severity: FindingSeverity.WARNING }));
+    const body = Buffer.from(toBinary(DiagnoseResponseSchema, create(DiagnoseResponseSchema, { findings })));
+    return route.fulfill({ contentType: "application/proto", body });
+  });
+  await signIn("operator", "doctor");
+  const rows = panel(page, "Findings").locator("tbody tr");
+  await expect(rows).toHaveText([/disk, clock.*before/]);
+  await expect(page.getByRole("banner")).toContainText("Healthy");
+
+  message = "after";
+  const status = fromJson(GetStatusResponseSchema, await cluster.call("ClusterService/GetStatus", {}));
+  const body = Buffer.from(toBinary(GetStatusResponseSchema, { ...status, leaderId: "" }));
+  await page.route("**/GetStatus", (route) => route.fulfill({ contentType: "application/proto", body }));
+  await expect(rows).toHaveText([/disk, clock.*after/], { timeout: 20_000 }); // the periodic check takes 30 s
 });
 
 test("a follower's page keeps updating after the leader is killed", async ({ page, cluster, signIn }) => {
