@@ -2,6 +2,8 @@ package dev.holdfast.internal.api;
 
 import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.ThreadTimers;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.SynchronousQueue;
@@ -9,16 +11,15 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 
-/** Runs the tasks that may call user code, on the user's executor or on a pool of daemon threads. Thread-safe. */
+/** Runs tasks on the user's executor, or on an unbounded pool of daemon threads. Thread-safe. */
 final class Callbacks {
   private final Executor executor;
-  private final ExecutorService defaultExecutor; // null if the user supplied an executor
+  private final ExecutorService pool = new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS,
+      new SynchronousQueue<>(), Callbacks::newThread);
 
-  /** Uses the given executor, or a new pool if it is null. */
+  /** Uses the given executor, or the pool if it is null. */
   Callbacks(Executor supplied) {
-    defaultExecutor = supplied != null ? null : new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS,
-        new SynchronousQueue<>(), Callbacks::newThread);
-    executor = supplied != null ? supplied : defaultExecutor;
+    executor = supplied != null ? supplied : pool;
   }
 
   private static Thread newThread(Runnable task) {
@@ -43,11 +44,26 @@ final class Callbacks {
     };
   }
 
+  /** Runs a task that may call user code. */
   void execute(Runnable task) {
+    submit(executor, task);
+  }
+
+  /** Runs a task of the client itself, which must not queue behind user code. */
+  void executeInternal(Runnable task) {
+    submit(pool, task);
+  }
+
+  /** Returns a stage for user code, whose dependents run on the executor and so cannot delay those of the signal. */
+  <T> CompletionStage<T> publish(CompletableFuture<T> signal) {
+    return (signal.isDone() ? signal : signal.thenApplyAsync(value -> value, this::execute)).minimalCompletionStage();
+  }
+
+  private void submit(Executor target, Runnable task) {
     try {
-      executor.execute(task);
+      target.execute(task);
     } catch (RuntimeException e) {
-      if (defaultExecutor == null) {
+      if (target != pool) {
         Log.async(System.Logger.Level.WARNING, "executor rejected a callback; running it on a new thread", e);
       }
       newThread(task).start(); // the task must still run, and may block
@@ -55,8 +71,6 @@ final class Callbacks {
   }
 
   void close() {
-    if (defaultExecutor != null) {
-      defaultExecutor.shutdown();
-    }
+    pool.shutdown();
   }
 }

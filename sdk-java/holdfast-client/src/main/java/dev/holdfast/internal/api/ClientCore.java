@@ -55,7 +55,7 @@ public final class ClientCore {
   public final Router router;
   final ClusterCheck clusterCheck;
   final Telemetry telemetry;
-  private final Callbacks callbacks;
+  final Callbacks callbacks;
   final ReentrantLock lock = new ReentrantLock();
   final SessionLock sessionLock = new SessionLock();
   final LockCache cache;
@@ -184,7 +184,8 @@ public final class ClientCore {
 
   Session.Setup sessionSetup(RpcClient rpc) {
     return new Session.Setup(rpc, sessionLock, timers, config.clock, config.namespace, config.ttl.toNanos(),
-        config.safetyMargin.toNanos(), this::execute, reason -> Telemetry.report(() -> telemetry.lost(reason)));
+        config.safetyMargin.toNanos(), callbacks::executeInternal,
+        reason -> Telemetry.report(() -> telemetry.lost(reason)));
   }
 
   /** Registers a session to be closed with the client. Returns false if it is too late for that. */

@@ -41,7 +41,7 @@ final class HandleImpl implements Handle {
   private final ClientCore core;
   private final OwnerImpl owner;
   volatile Telemetry.HoldSpan span = Telemetry.HoldSpan.NONE;
-  private final Hold.Listeners listeners;
+  final Hold.Listeners listeners;
   volatile RunScope run; // the enclosing run, or null
   volatile RunScope attempt; // the outermost blocking run of the acquiring thread, or null
   volatile boolean leadership; // of an election or a group, so it may be held for the life of the process
@@ -131,7 +131,7 @@ final class HandleImpl implements Handle {
   }
 
   void startSpan(Telemetry.AcquireSpan acquire) {
-    span = acquire.startHold(hold, listeners.loss);
+    span = acquire.startHold(hold, this::lost);
   }
 
   /** Reports whether waiting for a release is pointless, because the handle was dropped or its thread has ended. */
@@ -225,7 +225,7 @@ final class HandleImpl implements Handle {
 
   @Override
   public CompletionStage<LostReason> lost() {
-    return listeners.loss.minimalCompletionStage();
+    return core.callbacks.publish(listeners.loss);
   }
 
   @Override
@@ -251,11 +251,11 @@ final class HandleImpl implements Handle {
   @Override
   public void onAtRisk(Runnable listener) {
     Objects.requireNonNull(listener, "listener");
-    Runnable guarded = () -> {
+    Runnable guarded = () -> core.execute(() -> {
       if (isHeld()) {
         listener.run();
       }
-    };
+    });
     hold.session.lock();
     try {
       if (released || hold.lost != null) {
@@ -272,7 +272,7 @@ final class HandleImpl implements Handle {
 
   @Override
   public CompletionStage<ReleaseRequest> releaseRequested() {
-    return listeners.releaseRequested.minimalCompletionStage();
+    return core.callbacks.publish(listeners.releaseRequested);
   }
 
   @Override

@@ -51,8 +51,8 @@ final class Membership {
 
   /** Works until the permit is lost or its release is requested. However it ends, the member gives up everything. */
   void run() throws Exception {
-    permit.lost().thenRun(() -> mailbox.add(WAKE));
-    permit.releaseRequested().thenRun(() -> mailbox.add(WAKE));
+    permit.handle.listeners.loss.thenRun(() -> mailbox.add(WAKE));
+    permit.handle.listeners.releaseRequested.thenRun(() -> mailbox.add(WAKE));
     try {
       while (taskFailure == null && permit.isHeld() && permit.releaseRequest().isEmpty()) {
         handleTryFailure();
@@ -127,8 +127,8 @@ final class Membership {
         Worker.start(tracked, wanted ? handle -> task.run(partition, handle) : handle -> { }));
     running.put(partition, owned);
     Runnable stopLater = () -> mailbox.add(() -> stop(owned));
-    owned.handle.lost().thenRun(stopLater);
-    owned.handle.releaseRequested().thenRun(stopLater);
+    owned.handle.listeners.loss.thenRun(stopLater);
+    owned.handle.listeners.releaseRequested.thenRun(stopLater);
     owned.worker.done.thenRun(() -> mailbox.add(() -> onReturned(owned)));
     if (!wanted) {
       stop(owned);

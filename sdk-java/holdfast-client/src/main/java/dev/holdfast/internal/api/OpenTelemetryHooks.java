@@ -23,6 +23,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletionStage;
+import java.util.function.Supplier;
 
 /** Reports spans and metrics to OpenTelemetry. This class fails to load if that optional dependency is absent. */
 final class OpenTelemetryHooks implements Telemetry {
@@ -85,8 +86,8 @@ final class OpenTelemetryHooks implements Telemetry {
       }
 
       @Override
-      public HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
-        return holdSpan(parent, hold, loss);
+      public HoldSpan startHold(Hold hold, Supplier<CompletionStage<LostReason>> loss) {
+        return holdSpan(parent, hold, loss.get());
       }
 
       @Override

@@ -9,6 +9,7 @@ import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import java.util.List;
 import java.util.concurrent.CompletionStage;
+import java.util.function.Supplier;
 
 /** Instrumentation hooks that isolate the client from the optional OpenTelemetry dependency. */
 interface Telemetry {
@@ -25,7 +26,7 @@ interface Telemetry {
     default void failed(Reason reason) {}
 
     /** Starts a span with the same parent as this one, even if the grant arrives on another thread. */
-    default HoldSpan startHold(Hold hold, CompletionStage<LostReason> loss) {
+    default HoldSpan startHold(Hold hold, Supplier<CompletionStage<LostReason>> loss) {
       return HoldSpan.NONE;
     }
   }

@@ -37,7 +37,7 @@ final class Worker {
       worker.failure = e;
       worker.done.complete(null);
     }
-    tracked.handle.lost().thenRun(worker::stop);
+    tracked.handle.listeners.loss.thenRun(worker::stop);
     return worker;
   }
 

@@ -75,9 +75,9 @@ public final class Hold {
     boolean onLost();
   }
 
-  /** One handle's listeners. */
+  /** One handle's signals. Only the client's own code may listen; it hands user code to the executor. */
   public static final class Listeners {
-    public final CompletableFuture<LostReason> loss = new CompletableFuture<>(); // completed by the executor
+    public final CompletableFuture<LostReason> loss = new CompletableFuture<>();
     public final CompletableFuture<ReleaseRequest> releaseRequested = new CompletableFuture<>();
     public final List<Runnable> atRisk = new ArrayList<>(0);
   }
