@@ -7,8 +7,9 @@ import java.util.concurrent.locks.Lock;
  * Adapts a Holdfast lock to the JDK's {@link Lock} interface. Thread-safe.
  *
  * <p>The view is reentrant and owned by the locking thread, which can unlock it through any view of the same names
- * and modes. {@code unlock} throws {@link IllegalMonitorStateException} on other threads. After a loss, both
- * re-entering and {@code unlock} throw {@link dev.holdfast.errors.LostException}. Conditions are not supported.
+ * and modes. {@code unlock} throws {@link IllegalMonitorStateException} on other threads. After a loss,
+ * {@code unlock} throws {@link dev.holdfast.errors.LostException}. Until the thread has unlocked the lost view, so does
+ * locking any view of the same name, or of one above or below it. Conditions are not supported.
  *
  * <p>As with a {@code ReentrantLock}, any code that runs on the locking thread re-enters, including tasks that a
  * {@code ForkJoinPool} runs during {@code join}. A view enters the handle of a plain acquire only if it is a view of a

@@ -220,6 +220,27 @@ class LockViewTest {
   }
 
   @Test
+  void otherViewsOfALostLockFailUntilItIsUnlocked() throws Exception {
+    String name = name();
+    LockView write = client.lock(name).asLock();
+    Lock read = client.lock(name).shared().asLock();
+    write.lock();
+    Handle handle = write.handle().orElseThrow();
+    client.admin().revokeGrant(handle.ref(), "test");
+    handle.lost().toCompletableFuture().get(20, TimeUnit.SECONDS);
+    assertThrows(LostException.class, read::lock);
+    assertThrows(LostException.class, client.lock(name).asLock()::lock);
+    assertThrows(LostException.class, client.lock(name + "/below").asLock()::tryLock);
+    assertEquals(0, client.getLock(name).holdersTotal());
+    Lock unrelated = client.lock(name()).asLock();
+    unrelated.lock();
+    unrelated.unlock();
+    assertThrows(LostException.class, write::unlock);
+    read.lock();
+    read.unlock();
+  }
+
+  @Test
   void timedTryLockReturnsFalseForDeadlockVictim() throws Exception {
     String name = name();
     Lock own = client.lock(name).asLock();

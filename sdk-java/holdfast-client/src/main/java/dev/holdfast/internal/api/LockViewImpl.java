@@ -71,11 +71,20 @@ final class LockViewImpl implements LockView {
         .orElseGet(() -> core.threadState().viewOwner);
   }
 
-  private void acquire(AcquireOptions options, boolean interruptible) {
-    if (last().filter(l -> l.view == this).map(l -> l.handle.handle.notHeldError())
-        .orElse(null) instanceof LostException lost) {
-      throw Await.withCallerStack(lost); // the caller expects re-entry, and a new grant would hide the loss (HF-11.3)
+  /** Throws if the thread has lost an overlapping view. It expects re-entry, and a new grant would hide the loss. */
+  private void checkNotLost() {
+    for (Deque<Locked> stack : locked().values()) {
+      for (Locked locked : stack) {
+        HandleImpl handle = locked.handle.handle;
+        if (handle.hold.overlaps(lock.claims()) && handle.notHeldError() instanceof LostException lost) {
+          throw Await.withCallerStack(lost); // HF-11.3
+        }
+      }
     }
+  }
+
+  private void acquire(AcquireOptions options, boolean interruptible) {
+    checkNotLost();
     Locked locked = new Locked(this, Acquisition.ofView(lock, options, owner()).await(interruptible));
     locked().computeIfAbsent(lock.claims(), claims -> new ArrayDeque<>(1)).push(locked);
   }
