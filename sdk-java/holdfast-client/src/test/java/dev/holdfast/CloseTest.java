@@ -160,10 +160,33 @@ class CloseTest {
     }
   }
 
+  /** Calls {@code System.exit} under the lock {@code args[1]}, at the point that {@code args[2]} names. */
+  static final class ExitingProgram {
+    private ExitingProgram() {}
+
+    public static void main(String[] args) throws Exception {
+      HoldfastClient client = Holdfast.builder().endpoint(args[0]).closeTimeout(Duration.ofHours(1)).build();
+      HoldfastLock lock = client.lock(args[1]);
+      System.out.println("started");
+      switch (args[2]) {
+        case "closeNow" -> {
+          lock.acquire().lost().thenRun(() -> System.exit(3));
+          client.closeNow();
+          new CountDownLatch(1).await();
+        }
+        default -> throw new IllegalArgumentException(args[2]);
+      }
+    }
+  }
+
   private Process start(String ending) throws IOException {
+    return start(Program.class, ending);
+  }
+
+  private Process start(Class<?> program, String ending) throws IOException {
     Process process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
         "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path"),
-        Program.class.getName(), url(), name, ending).redirectError(ProcessBuilder.Redirect.DISCARD).start();
+        program.getName(), url(), name, ending).redirectError(ProcessBuilder.Redirect.DISCARD).start();
     process.onExit().orTimeout(100, TimeUnit.SECONDS).whenComplete((ended, e) -> process.destroyForcibly());
     assertEquals("started", process.inputReader().readLine());
     return process;
@@ -209,5 +232,11 @@ class CloseTest {
     assertEquals(128 + 15, process.waitFor());
     assertFalse(isHeld(name));
     assertTrue(isHeld(name + "-leader") && isHeld(name + "-abandoned"));
+  }
+
+  @Test
+  void exitDuringCloseNowStillReleases() throws Exception {
+    assertEquals(3, start(ExitingProgram.class, "closeNow").waitFor());
+    assertFalse(isHeld(name));
   }
 }

@@ -32,7 +32,9 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
@@ -69,6 +71,7 @@ public final class ClientCore {
   final OpenHandles openHandles = new OpenHandles();
   private ExitHook exitHook; // null until the first session is opened; guarded by the lock
   private final AtomicBoolean closing = new AtomicBoolean();
+  private volatile boolean ending; // a close is in progress or done, and waits for no more handles
   private volatile boolean closed; // set under the lock, once closing has stopped waiting for handles
   private final CompletableFuture<Void> closeDone = new CompletableFuture<>(); // completed by the first close
 
@@ -381,11 +384,13 @@ public final class ClientCore {
       return;
     }
     try {
+      ending = release;
       cache.close();
       if (!release) {
         List.copyOf(pendingCalls).stream().filter(this::refuses).forEach(call -> call.abort(closedError()));
         openHandles.awaitNone(handle -> handle.thread != Thread.currentThread() && !handle.isAbandoned(), nanos);
       }
+      ending = true;
       List<HandleImpl> held = openHandles.seal();
       router.stop(); // the cancellations below must not trigger probes
       List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
@@ -397,6 +402,23 @@ public final class ClientCore {
     } finally {
       closeDone.complete(null);
     }
+  }
+
+  /** Waits for a close that is ending the session, so that the JVM does not halt before the server has been told. */
+  void awaitEnding() {
+    if (ending) {
+      try {
+        closeDone.get(FLUSH_TIMEOUT + sessionCloseTimeout(), TimeUnit.NANOSECONDS);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+      } catch (ExecutionException | TimeoutException e) {
+        Log.async(System.Logger.Level.DEBUG, "the close has not finished; its locks will expire", e);
+      }
+    }
+  }
+
+  private long sessionCloseTimeout() {
+    return Math.max(callTimeout(), Config.RELEASE_GRACE);
   }
 
   /** Stops renewing the session without closing it, because work may still be running under these handles. */
@@ -430,13 +452,10 @@ public final class ClientCore {
       closed = true;
       last = current;
       all = List.copyOf(sessions);
-      if (exitHook != null) {
-        exitHook.unregister();
-      }
     } finally {
       lock.unlock();
     }
-    long timeout = Math.max(callTimeout(), Config.RELEASE_GRACE);
+    long timeout = sessionCloseTimeout();
     CompletableFuture<?>[] closes =
         all.stream().map(s -> s.close(timeout)).toArray(CompletableFuture<?>[]::new);
     List.copyOf(pendingCalls).forEach(call -> call.abort(closedError()));
@@ -450,6 +469,9 @@ public final class ClientCore {
       router.close();
       timers.close();
       callbacks.close();
+      if (exitHook != null) { // it does not change once the client is closed
+        exitHook.unregister();
+      }
     }
   }
 

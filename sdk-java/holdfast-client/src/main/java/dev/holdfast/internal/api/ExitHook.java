@@ -17,7 +17,8 @@ import java.util.Set;
  * <p>In the first two cases, it finally releases all other locks if no thread is left in the program's code. Until
  * then, it also keeps a handle that a second thread has used.
  *
- * <p>In every case, it first releases the idle cached grants, and turns caching off.
+ * <p>In every case, it first releases the idle cached grants, and turns caching off. It ends by waiting for a
+ * close that is already ending the session.
  *
  * <p>It waits for at most the close timeout, and the locks that remain expire. It never closes the client, because
  * the hooks of frameworks run at the same time and may still need it.
@@ -65,6 +66,7 @@ final class ExitHook extends Thread {
       core.openHandles.list().forEach(handle -> handle.startRelease(false));
     }
     core.flush();
+    core.awaitEnding();
   }
 
   private boolean isLastToRun(long timeout) {

@@ -1,6 +1,7 @@
 package dev.holdfast.internal.api;
 
 import static dev.holdfast.TestServer.assertReason;
+import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -9,6 +10,7 @@ import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.Session;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
@@ -89,6 +91,24 @@ class ClientCoreTest {
     boolean waits = second.isAlive();
     blocker.done.countDown();
     second.join();
+    assertTrue(waits);
+  }
+
+  @Test
+  void exitHookWaitsForACloseThatIsEndingTheSession() throws Exception {
+    Config config = new Config();
+    config.endpoints.add("127.0.0.1:1");
+    config.callTimeout = Duration.ofHours(1);
+    ClientCore core = new ClientCore(config);
+    BlockingAbort blocker = core.track(new BlockingAbort());
+    new Thread(() -> core.close(0, true)).start();
+    await(blocker.started);
+    ExitHook hook = new ExitHook(core);
+    hook.start();
+    eventually("the hook waits or ends", () -> hook.getState() == Thread.State.TIMED_WAITING || !hook.isAlive());
+    boolean waits = hook.isAlive();
+    blocker.done.countDown();
+    hook.join();
     assertTrue(waits);
   }
 
