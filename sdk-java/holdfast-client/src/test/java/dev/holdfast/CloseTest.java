@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
@@ -83,6 +84,45 @@ class CloseTest {
     client.close();
     assertEquals(Optional.of(LostReason.CLOSED), own.lostReason());
     assertTrue(isHeld(name));
+  }
+
+  @Test
+  void closeDoesNotWaitForItsOwnAsyncBlock() throws Exception {
+    CompletableFuture<Void> closed = new CompletableFuture<>();
+    spawn(() -> lock.withLockAsync(handle -> {
+      client.close();
+      closed.complete(null);
+      return closed;
+    }));
+    closed.get(20, TimeUnit.SECONDS);
+    assertTrue(isHeld(name));
+  }
+
+  /** The second task calls close after its only interrupt, and the first close must not wait for it either. */
+  @Test
+  void closeInATaskWaitsForOtherWorkButNotForItsMember() throws Exception {
+    Handle work = client.lock(name()).acquire();
+    CountDownLatch running = new CountDownLatch(2);
+    CompletableFuture<Void> stopped = new CompletableFuture<>();
+    CompletableFuture<Boolean> closed = new CompletableFuture<>();
+    client.group(name, 2).runAsync((partition, handle) -> {
+      running.countDown();
+      if (partition == 0) {
+        running.await();
+        client.close();
+        closed.complete(Thread.interrupted());
+      } else {
+        assertThrows(InterruptedException.class, () -> Thread.sleep(Long.MAX_VALUE));
+        stopped.complete(null);
+        client.close();
+      }
+    });
+    stopped.get(20, TimeUnit.SECONDS);
+    client.lock(name()).acquire().close();
+    work.close();
+    assertTrue(closed.get(20, TimeUnit.SECONDS), "the task is interrupted once close has returned");
+    assertFalse(isHeld(work.name()));
+    assertTrue(isHeld(name + "/parts/0"));
   }
 
   @Test
@@ -164,6 +204,19 @@ class CloseTest {
   static final class ExitingProgram {
     private ExitingProgram() {}
 
+    /** Exits while another thread is in the program's code, so that the hook cannot release all locks. */
+    private static CompletableFuture<Void> exitUnder(Handle handle) {
+      CompletableFuture<Void> running = new CompletableFuture<>();
+      Thread.ofPlatform().daemon().start(() -> {
+        running.complete(null);
+        new CompletableFuture<>().join();
+      });
+      running.join();
+      handle.check();
+      System.exit(3);
+      return running;
+    }
+
     public static void main(String[] args) throws Exception {
       HoldfastClient client = Holdfast.builder().endpoint(args[0]).closeTimeout(Duration.ofHours(1)).build();
       HoldfastLock lock = client.lock(args[1]);
@@ -174,6 +227,13 @@ class CloseTest {
           client.closeNow();
           new CountDownLatch(1).await();
         }
+        case "lead" -> client.election(args[1]).lead("one", ExitingProgram::exitUnder);
+        case "group" -> client.group(args[1], 1).run((partition, handle) -> exitUnder(handle));
+        case "block" -> lock.withLockAsync(ExitingProgram::exitUnder).join();
+        case "shared" -> lock.withLockAsync(handle -> {
+          CompletableFuture.runAsync(handle::check, task -> new Thread(task).start()).join();
+          return exitUnder(handle);
+        }).join();
         default -> throw new IllegalArgumentException(args[2]);
       }
     }
@@ -238,5 +298,19 @@ class CloseTest {
   void exitDuringCloseNowStillReleases() throws Exception {
     assertEquals(3, start(ExitingProgram.class, "closeNow").waitFor());
     assertFalse(isHeld(name));
+  }
+
+  @Test
+  void exitReleasesTheBlocksOfItsCaller() throws Exception {
+    for (String ending : List.of("lead", "group", "block")) {
+      assertEquals(3, start(ExitingProgram.class, ending).waitFor(), ending);
+      assertFalse(isHeld(name), ending);
+    }
+  }
+
+  @Test
+  void exitKeepsABlockWhoseHandleAnotherThreadHasUsed() throws Exception {
+    assertEquals(3, start(ExitingProgram.class, "shared").waitFor());
+    assertTrue(isHeld(name));
   }
 }

@@ -39,6 +39,7 @@ final class AsyncBlock {
       Function<? super Handle, ? extends CompletionStage<T>> work) {
     ThreadHandles inside = handle.handle.owner().core.threadState().handles;
     inside.add(handle.handle);
+    handle.handle.blockThread = Thread.currentThread();
     try {
       handle.check();
       return Objects.requireNonNull(work.apply(handle), "work returned null instead of a CompletionStage")
@@ -46,6 +47,7 @@ final class AsyncBlock {
     } catch (Throwable e) {
       return CompletableFuture.failedFuture(e);
     } finally {
+      handle.handle.blockThread = null;
       inside.remove(handle.handle, false);
     }
   }

@@ -379,6 +379,16 @@ public final class ClientCore {
    * left to expire, unless {@code release} is set. Later callers wait for the first.
    */
   void close(long nanos, boolean release) {
+    openHandles.addCloser(Caller.current(this));
+    Worker worker = threadState().worker;
+    if (worker == null) {
+      closeOnce(nanos, release);
+    } else { // closing interrupts the task, which would end the wait for other work
+      worker.stopAfter(() -> closeOnce(nanos, release));
+    }
+  }
+
+  private void closeOnce(long nanos, boolean release) {
     if (closing.getAndSet(true)) {
       Await.uninterruptibly(closeDone, Long.MAX_VALUE, this::closeTimeoutError); // the first close is bounded
       return;
@@ -388,7 +398,7 @@ public final class ClientCore {
       cache.close();
       if (!release) {
         List.copyOf(pendingCalls).stream().filter(this::refuses).forEach(call -> call.abort(closedError()));
-        openHandles.awaitNone(handle -> handle.thread != Thread.currentThread() && !handle.isAbandoned(), nanos);
+        openHandles.awaitReleasable(nanos);
       }
       ending = true;
       List<HandleImpl> held = openHandles.seal();

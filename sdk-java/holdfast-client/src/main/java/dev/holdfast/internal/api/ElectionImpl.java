@@ -92,7 +92,7 @@ final class ElectionImpl implements Election {
   /** Runs the task for one term, resigns, and reports whether the term was lost. */
   private boolean serve(TrackedHandle term, Task work) throws Exception {
     terms.add(term.handle);
-    Worker worker = Worker.start(term, work);
+    Worker worker = Worker.start(term, null, work);
     boolean stopped = false;
     try {
       worker.done.get();

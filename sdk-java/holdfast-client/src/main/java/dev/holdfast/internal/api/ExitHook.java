@@ -8,8 +8,8 @@ import java.util.Set;
  *
  * <ul>
  *   <li>The last non-daemon thread has ended: it releases the locks of threads that have ended.
- *   <li>A thread called {@code System.exit}: it releases that thread's locks, and waits for those of the other
- *       non-daemon threads.
+ *   <li>A thread called {@code System.exit}: it releases that thread's locks, including those of the task or
+ *       asynchronous block that it runs, and waits for those of the other non-daemon threads.
  *   <li>A signal arrived: the program was still running, so the hook waits for all locks that are held at that time,
  *       except leaderships and those of threads that have ended. Waiting would not end those.
  * </ul>
@@ -26,6 +26,7 @@ import java.util.Set;
 final class ExitHook extends Thread {
   private final ClientCore core;
   private Thread initiator; // written before this thread starts
+  private Caller caller; // the initiator and its blocks; written with it
 
   ExitHook(ClientCore core) {
     super(null, null, "holdfast-exit", 0, false);
@@ -52,6 +53,7 @@ final class ExitHook extends Thread {
   @Override
   public void start() {
     initiator = currentThread();
+    caller = Caller.current(core);
     super.start();
   }
 
@@ -60,6 +62,9 @@ final class ExitHook extends Thread {
     core.cache.close();
     Set<HandleImpl> held = Set.copyOf(core.openHandles.list()); // a busy program never stops acquiring others
     core.openHandles.list().stream().filter(this::isUnused).forEach(handle -> handle.startRelease(false));
+    if (caller.permit() != null) { // the member's other tasks are protected by the locks of their partitions
+      caller.permit().startRelease(false);
+    }
     long timeout = Await.saturatedNanos(core.config.closeTimeout);
     core.openHandles.awaitNone(handle -> held.contains(handle) && isRunning(handle), timeout);
     if (!isSignalled() && !core.openHandles.isEmpty() && isLastToRun(timeout)) {
@@ -91,8 +96,8 @@ final class ExitHook extends Thread {
 
   private boolean isUnused(HandleImpl handle) {
     // While other threads run, they may rely on a lock that was taken for the whole process by a thread that ended.
-    return handle.thread != null && !handle.shared
-        && (handle.thread == initiator || isFinished() && !handle.thread.isAlive());
+    return !handle.shared
+        && (caller.isInside(handle) || isFinished() && handle.thread != null && !handle.thread.isAlive());
   }
 
   private boolean isRunning(HandleImpl handle) {

@@ -38,6 +38,7 @@ final class HandleImpl implements Handle {
   volatile Nesting nesting;
   /** The thread that is presumed to work under the handle, because it made a plain blocking acquire, or null. */
   final Thread thread;
+  volatile Thread blockThread; // runs the handle's task or the function of its asynchronous block; otherwise null
   private final ClientCore core;
   private final OwnerImpl owner;
   volatile Telemetry.HoldSpan span = Telemetry.HoldSpan.NONE;
@@ -46,7 +47,7 @@ final class HandleImpl implements Handle {
   volatile RunScope attempt; // the outermost blocking run of the acquiring thread, or null
   volatile boolean leadership; // of an election or a group, so it may be held for the life of the process
   volatile boolean entered; // an acquire has had it as a parent
-  volatile boolean shared; // a thread other than the acquiring one has used it
+  volatile boolean shared; // a thread other than thread and blockThread has used it
   volatile boolean observed; // the program listens for its loss, and may rely on the lock without keeping the handle
   volatile long promisedUntil = Long.MIN_VALUE; // the last deadline that the program has seen
   volatile boolean unreachable; // the program has dropped it

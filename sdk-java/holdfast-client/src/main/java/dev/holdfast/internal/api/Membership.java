@@ -124,7 +124,7 @@ final class Membership {
     // A grant that is no longer wanted takes the same path as any other, with nothing to run.
     boolean wanted = !leaving && running.size() < view.quota();
     Owned owned = new Owned(partition, tracked.handle,
-        Worker.start(tracked, wanted ? handle -> task.run(partition, handle) : handle -> { }));
+        Worker.start(tracked, permit.handle, wanted ? handle -> task.run(partition, handle) : handle -> { }));
     running.put(partition, owned);
     Runnable stopLater = () -> mailbox.add(() -> stop(owned));
     owned.handle.listeners.loss.thenRun(stopLater);

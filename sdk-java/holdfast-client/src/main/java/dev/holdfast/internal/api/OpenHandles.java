@@ -1,5 +1,6 @@
 package dev.holdfast.internal.api;
 
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -12,6 +13,7 @@ final class OpenHandles {
   private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
   private final Condition removed = lock.newCondition();
   private final Map<Long, HandleImpl> handles = new LinkedHashMap<>(); // by sequence, which hashes faster
+  private final List<Caller> closers = new ArrayList<>(0); // the callers of close, until the set is sealed
   private boolean sealed;
 
   /** Adds a new handle. Returns false if it is too late, in which case the application must not receive it. */
@@ -84,11 +86,30 @@ final class OpenHandles {
     }
   }
 
+  /** Records a caller of close, which releases nothing until the first close has finished. */
+  void addCloser(Caller caller) {
+    lock.lock();
+    try {
+      if (!sealed) {
+        closers.add(caller);
+        removed.signalAll();
+      }
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  /** Waits as {@link #awaitNone} does, for the handles that are neither abandoned nor around a call to close. */
+  void awaitReleasable(long nanos) {
+    awaitNone(handle -> !handle.isAbandoned() && closers.stream().noneMatch(closer -> closer.isInside(handle)), nanos);
+  }
+
   /** Refuses further handles, and returns those that are still held. */
   List<HandleImpl> seal() {
     lock.lock();
     try {
       sealed = true;
+      closers.clear();
     } finally {
       lock.unlock();
     }

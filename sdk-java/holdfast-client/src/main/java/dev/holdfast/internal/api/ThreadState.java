@@ -13,6 +13,8 @@ final class ThreadState {
   Declaration declaration;
   /** The current attempt of the thread's outermost blocking run, or null. */
   RunScope attempt;
+  /** The worker whose task the thread is running, or null. */
+  Worker worker;
   /** The number of the thread's asynchronous acquires that were cache hits. */
   long asyncHits;
 

@@ -31,7 +31,7 @@ final class TrackedHandle implements Handle {
 
   private HandleImpl use() {
     delivery.expose();
-    if (handle.thread != Thread.currentThread()) {
+    if (handle.thread != Thread.currentThread() && handle.blockThread != Thread.currentThread()) {
       handle.shared = true;
     }
     return handle;

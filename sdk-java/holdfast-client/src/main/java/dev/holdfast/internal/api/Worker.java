@@ -18,19 +18,22 @@ import java.util.concurrent.atomic.AtomicBoolean;
 final class Worker {
   /** Completes when the task has returned or thrown. It never fails. */
   final CompletableFuture<Void> done = new CompletableFuture<>();
+  /** The permit of the group member that waits for the task, or null. */
+  final HandleImpl permit;
   private final TrackedHandle tracked;
   private final Thread thread;
   private final AtomicBoolean stopped = new AtomicBoolean();
   private volatile Throwable failure;
   private volatile boolean failedWhileStopping;
 
-  private Worker(TrackedHandle tracked, Election.Task task) {
+  private Worker(TrackedHandle tracked, HandleImpl permit, Election.Task task) {
+    this.permit = permit;
     this.tracked = tracked;
     thread = new Thread(() -> run(task), "holdfast " + tracked.handle.hold.name);
   }
 
-  static Worker start(TrackedHandle tracked, Election.Task task) {
-    Worker worker = new Worker(tracked, task);
+  static Worker start(TrackedHandle tracked, HandleImpl permit, Election.Task task) {
+    Worker worker = new Worker(tracked, permit, task);
     try {
       worker.thread.start();
     } catch (OutOfMemoryError e) { // the process has reached its limit of threads
@@ -43,8 +46,11 @@ final class Worker {
 
   private void run(Election.Task task) {
     HandleImpl handle = tracked.handle;
-    ThreadHandles inside = handle.owner().core.threadState().handles;
+    ThreadState state = handle.owner().core.threadState();
+    ThreadHandles inside = state.handles;
     inside.add(handle);
+    state.worker = this;
+    handle.blockThread = thread;
     try {
       if (!stopped.get()) {
         handle.check();
@@ -54,6 +60,8 @@ final class Worker {
       failedWhileStopping = stopped.get() || isLost();
       failure = failedWhileStopping && isCancellation(e) ? null : e;
     } finally {
+      handle.blockThread = null;
+      state.worker = null;
       inside.remove(handle, false); // the handle's listeners refer to this thread, whose state would never be collected
       done.complete(null);
     }
@@ -63,6 +71,18 @@ final class Worker {
   void stop() {
     if (!stopped.getAndSet(true)) {
       thread.interrupt();
+    }
+  }
+
+  /** Runs an action on the task's own thread, and stops the task only afterwards, unless it is already stopped. */
+  void stopAfter(Runnable action) {
+    boolean first = !stopped.getAndSet(true);
+    try {
+      action.run();
+    } finally {
+      if (first) {
+        thread.interrupt();
+      }
     }
   }
 
