@@ -89,8 +89,11 @@ public interface Election extends AutoCloseable {
   CompletableFuture<Void> proclaimAsync(String value);
 
   /**
-   * Gives up leadership won through this object, and withdraws its pending campaigns (HF-11.38). A blocked
+   * Gives up leadership won through this object's campaigns, and withdraws the pending ones (HF-11.38). A blocked
    * {@link #campaign} then fails with {@code CANCELLED}, and the future of {@link #campaignAsync} is cancelled.
+   *
+   * <p>It does not affect {@link #lead} or {@link #leadAsync}. To end those, return from the task, interrupt the thread
+   * that called {@code lead}, cancel the future, or call {@link #close}.
    */
   void resign();
 
