@@ -48,9 +48,7 @@ class KeepAlive:
         def renew(stubs: Stubs) -> Any:
             with self._session.lock:
                 acked = self._session.batcher.acked()
-            request = session_pb.RenewSessionRequest(
-                session_id=self._session.id, acked=acked, known_deadline_ms=self._session.expires_ms
-            )
+            request = session_pb.RenewSessionRequest(session_id=self._session.id, acked=acked)
             return stubs.session.renew_session(request)
 
         failures = 0
