@@ -29,7 +29,7 @@ func (s *Server) openBackups() error {
 	var objects store.Store
 	location, err := store.Parse(settings.URL)
 	if err == nil {
-		objects, err = location.Open(s.background, s.config.OpenBucket)
+		objects, err = location.OpenExisting(s.background, s.config.OpenBucket)
 	}
 	if err != nil {
 		return config.Errorf("see docs/guides/backup.md", "--backup-url: %v", err)

@@ -242,10 +242,12 @@ var mishaps = []mishap{
 			link := filepath.Join(w.t.TempDir(), "link")
 			w.must(os.Symlink(c.Dir, link))
 			w.must(os.Rename(c.EncryptionKey.Location, filepath.Join(c.Dir, "key")))
+			w.must(os.Mkdir(filepath.Join(c.Dir, "backups"), 0o700))
 			c.Backup.URL, c.EncryptionKey.Location = "file://"+link+"/backups", filepath.Join(c.Dir, "key")
 		})
 	}, want: []string{"critical backups: ... is inside its data directory", "warning encryption: the key file of n0 is inside its data directory"}},
 	{name: "the store is beside the data directory", size: 1, cause: func(w *ward) {
+		w.must(os.Mkdir(w.nodes[0].Dir+"-backups", 0o700))
 		w.restart(0, func(c *Config) { c.Backup.URL = c.Dir + "-backups" })
 	}, want: []string{"warning backups: ... is on the same file system as its data directory"}},
 	{name: "there are no backups", size: 1, cause: func(w *ward) { w.restart(0, func(c *Config) { c.Backup.URL = "" }) },

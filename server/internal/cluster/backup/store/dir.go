@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"iter"
@@ -26,9 +27,13 @@ type Dir string
 
 // Put implements Store.
 func (d Dir) Put(ctx context.Context, key string, write func(io.Writer) error) error {
-	path := filepath.Join(string(d), key)
+	return putFile(ctx, "", filepath.Join(string(d), key), write)
+}
+
+// putFile creates the file at path, and its parents as makeDirs does.
+func putFile(ctx context.Context, root, path string, write func(io.Writer) error) error {
 	parent := filepath.Dir(path)
-	if err := cmp.Or(checkAbsent(path), makeDirs(parent)); err != nil {
+	if err := cmp.Or(checkAbsent(path), makeDirs(root, parent)); err != nil {
 		return err
 	}
 	f, err := os.CreateTemp(parent, filepath.Base(path)+PartialInfix)
@@ -63,13 +68,16 @@ func checkAbsent(path string) error {
 	return cmp.Or(err, fs.ErrExist)
 }
 
-// makeDirs is like os.MkdirAll, but durable.
-func makeDirs(path string) error {
+// makeDirs is like os.MkdirAll, but durable. It fails rather than create root, which is empty or a clean path.
+func makeDirs(root, path string) error {
+	if path == root {
+		return checkRoot(root)
+	}
 	parent := filepath.Dir(path)
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || parent == path {
 		return err
 	}
-	if err := makeDirs(parent); err != nil {
+	if err := makeDirs(root, parent); err != nil {
 		return err
 	}
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -135,4 +143,51 @@ func (d Dir) Delete(_ context.Context, key string) error {
 		return err
 	}
 	return nil
+}
+
+// existingDir is a Dir that is unavailable while its root is missing. The root may be on a volume that is not
+// mounted, so a new one would hide objects on the disk below the mount point, and pass for an empty store.
+type existingDir struct{ Dir }
+
+// checkRoot returns an error that does not match fs.ErrNotExist, which would say that an object is absent.
+func checkRoot(root string) error {
+	_, err := os.Stat(root)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the directory %s is missing; mount its volume or, for a new store, create it", root)
+	}
+	return err
+}
+
+// Put implements Store.
+func (d existingDir) Put(ctx context.Context, key string, write func(io.Writer) error) error {
+	root := filepath.Clean(string(d.Dir))
+	return putFile(ctx, root, filepath.Join(root, key), write)
+}
+
+// Get implements Store.
+func (d existingDir) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	file, size, err := d.Dir.Get(ctx, key)
+	if err != nil {
+		return nil, 0, cmp.Or(checkRoot(string(d.Dir)), err)
+	}
+	return file, size, nil
+}
+
+// List implements Store.
+func (d existingDir) List(ctx context.Context, dir, after string) iter.Seq2[Child, error] {
+	return func(yield func(Child, error) bool) {
+		for child, err := range d.Dir.List(ctx, dir, after) {
+			if !yield(child, err) || err != nil {
+				return
+			}
+		}
+		if err := checkRoot(string(d.Dir)); err != nil { // last, because the volume can vanish during the listing
+			yield(Child{}, err)
+		}
+	}
+}
+
+// Delete implements Store.
+func (d existingDir) Delete(ctx context.Context, key string) error {
+	return cmp.Or(d.Dir.Delete(ctx, key), checkRoot(string(d.Dir)))
 }

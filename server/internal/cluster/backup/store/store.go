@@ -150,3 +150,11 @@ func (l Location) Open(ctx context.Context, openBucket OpenBucket) (Store, error
 	}
 	return openBucket(ctx, l.url)
 }
+
+// OpenExisting is like Open, but the store never creates its directory, and fails while that is missing (HF-24.5).
+func (l Location) OpenExisting(ctx context.Context, openBucket OpenBucket) (Store, error) {
+	if l.url == nil {
+		return existingDir{Dir(l.path)}, nil
+	}
+	return l.Open(ctx, openBucket)
+}
