@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -225,6 +226,98 @@ func TestOnlyVoterWithDamagedLastBlockStartsInGrace(t *testing.T) {
 		w.restart(0, func(*Config) {})
 		w.settle()
 		w.wantLock(0, "other", v1.Outcome_OUTCOME_GRANTED)
+	})
+}
+
+// inAuditedWard is like inWard, but each node has its audit log outside its data directory.
+func inAuditedWard(t *testing.T, size int, test func(w *ward)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		test(startWard(t, size, func(w *ward) {
+			withoutStore(w)
+			for _, n := range w.nodes {
+				n.Audit = &config.Audit{Dir: t.TempDir(), MaxSizeMiB: 16, MaxAge: time.Hour}
+			}
+		}))
+	})
+}
+
+// grantAndCheckpoint grants the lock "job", and makes every audit log write a checkpoint after it.
+func (w *ward) grantAndCheckpoint() {
+	w.openSessions(20) // more entries than a few restarts add
+	w.wantLock(0, "job", v1.Outcome_OUTCOME_GRANTED)
+	w.settle()
+	for _, n := range w.nodes {
+		w.must(n.server.audit.Load().Sync())
+	}
+}
+
+// HF-10.11
+func TestAuditLogStopsARevertedOnlyVoter(t *testing.T) {
+	inAuditedWard(t, 1, func(w *ward) {
+		old := w.copyDir(0)
+		w.grantAndCheckpoint()
+		n := w.nodes[0]
+		n.server.Kill()
+		n.Dir = old
+		s, err := Start(w.t.Context(), n.Config)
+		if err == nil {
+			time.Sleep(10 * time.Second)
+			s.Kill()
+			err = s.Wait()
+		}
+		if want := "audit log: its last checkpoint"; err == nil || !strings.Contains(err.Error(), want) {
+			w.t.Fatalf("the node stopped with %v, want %q", err, want)
+		}
+	})
+}
+
+// HF-10.11
+func TestAuditLogLetsNodesRestartAndCatchUp(t *testing.T) {
+	inAuditedWard(t, 3, func(w *ward) {
+		old := w.copyDir(1)
+		w.grantAndCheckpoint()
+		for _, n := range w.nodes {
+			n.server.Kill()
+		}
+		w.nodes[1].Dir = old
+		for _, n := range w.nodes {
+			w.start(n)
+		}
+		w.settle()
+		w.wantLock(1, "job", v1.Outcome_OUTCOME_HELD)
+		w.wantFindings(false, true, false)
+		w.nodes[0].server.Kill() // n1 votes again
+		w.settle()
+		w.wantLock(1, "other", v1.Outcome_OUTCOME_GRANTED)
+	})
+}
+
+// HF-10.11: the checkpoint stays ahead of the log for several restarts.
+func TestAuditLogDoesNotStopANodeThatLostTheEndOfItsLog(t *testing.T) {
+	inAuditedWard(t, 1, func(w *ward) {
+		crashed := w.copyDir(0)
+		w.grantAndCheckpoint()
+		w.nodes[0].server.Kill()
+		checkpoint := w.nodes[0].server.audit.Load().Index()
+		wal, err := os.ReadFile(filepath.Join(crashed, datadir.WALFile))
+		w.must(err)
+		wal[len(bytes.TrimRight(wal, "\x00"))-1] ^= 1
+		w.write(crashed, datadir.WALFile, string(wal))
+		for i := range 3 {
+			w.restart(0, func(c *Config) { c.Dir = crashed })
+			w.settle()
+			node := w.nodes[0].server.node
+			if applied := node.AppliedIndex(); applied >= checkpoint {
+				w.t.Fatalf("the log has reached index %d, want less than %d", applied, checkpoint)
+			}
+			if got := w.nodes[0].server.notReadyReason(); got != "" {
+				w.t.Fatalf("start %d: the node is not ready because of %q", i, got)
+			}
+			w.wantFindings(i == 0)
+			_, err := node.Rollback().Clear()
+			w.must(err)
+		}
 	})
 }
 

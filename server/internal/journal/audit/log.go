@@ -158,6 +158,17 @@ func (l *Log) Append(index uint64, records []activity.Record) {
 	}
 }
 
+// Index returns the last Raft index that any category accounts for. Until the first call of Append or Skip,
+// that is the index of a checkpoint that this node has signed.
+func (l *Log) Index() (index uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.queues {
+		index = max(index, l.queues[i].index)
+	}
+	return index
+}
+
 // Skip reports that a snapshot has replaced the entries up to index. It records a gap for those
 // that the log does not have.
 func (l *Log) Skip(index uint64) {

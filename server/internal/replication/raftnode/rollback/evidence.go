@@ -30,6 +30,10 @@ const (
 	Diverged
 	// Mitigated states that the source has found a rollback and dealt with it. It is only reported.
 	Mitigated
+	// Applied states that this node has applied the entry at Evidence.Index, which its log lacked at startup. It
+	// counts as Committed, unless the node lost the end of its log, for which it has the grace period. It is
+	// then only reported. Detail must depend on nothing but the index, because later starts recognize it.
+	Applied
 )
 
 // Evidence is what a source outside the node's log knows about its past. The zero value is no objection.
@@ -39,7 +43,7 @@ type Evidence struct {
 	// Detail is a clause for the operator, such as "the archive ends at index 57".
 	Detail string
 	Kind   Kind
-	// Index is used only with Committed.
+	// Index is used only with Committed and Applied.
 	Index uint64
 }
 
@@ -97,16 +101,35 @@ func (g *Guard) Report(e Evidence) {
 		//exhaustive:enforce
 		switch e.Kind {
 		case Committed:
-			if e.Index > g.floor.Index && g.lifetime.Err() == nil {
-				g.floor = e
-				g.tasks.Go(g.checkOwnLeadership)
-			}
+			g.raiseFloor(e)
+		case Applied:
+			g.weighApplied(e)
 		case Diverged:
 			g.stop(e.Source, e.Detail)
 		case Mitigated:
 			g.addFinding(Finding{Source: e.Source, Detail: e.Detail})
 		}
 	})
+}
+
+// raiseFloor requires the caller to hold mu.
+func (g *Guard) raiseFloor(e Evidence) {
+	if e.Index > g.floor.Index && g.lifetime.Err() == nil {
+		g.floor = e
+		g.tasks.Go(g.checkOwnLeadership)
+	}
+}
+
+// weighApplied acts on evidence of the kind Applied. The log can stay shorter than a lost tail for several
+// restarts, so the finding has to record which index that loss explains. The caller must hold mu.
+func (g *Guard) weighApplied(e Evidence) {
+	switch {
+	case slices.ContainsFunc(g.verdict.Findings, func(f Finding) bool { return f.Source == e.Source && f.Detail == e.Detail }):
+	case g.thisRun()[0].LostTail:
+		g.recordFinding(Finding{Source: e.Source, Detail: e.Detail})
+	default:
+		g.raiseFloor(e)
+	}
 }
 
 // Finding is the record of a rollback. It is reported until an operator clears it.
@@ -129,6 +152,11 @@ func (g *Guard) addFinding(f Finding) {
 	}) {
 		return
 	}
+	g.recordFinding(f)
+}
+
+// recordFinding requires the caller to hold mu.
+func (g *Guard) recordFinding(f Finding) {
 	f.Time = time.Now().UTC().Truncate(time.Second)
 	g.log.Error("rollback detected", "source", f.Source, "evidence", f.Detail)
 	g.verdict.Findings = appendBounded(g.verdict.Findings, f, maxFindings)
