@@ -19,7 +19,7 @@ func AddNodeConfigFlag(cmd *cobra.Command, provides string) {
 
 // NodeConfig returns the settings that `holdfast server` would use with the command's --config, and reports
 // whether there is such a file. Without one, only Dir, Name and Encryption are set. In both cases, the command's
-// --dir, --name and --encryption-key take precedence.
+// --dir, --name and --encryption-key take precedence. Authentication is always off.
 func NodeConfig(cmd *cobra.Command) (settings *config.Config, hasFile bool, err error) {
 	flag := func(name string) string {
 		value, _ := cmd.Flags().GetString(name) // empty if the command has no such flag
@@ -42,6 +42,8 @@ func NodeConfig(cmd *cobra.Command) (settings *config.Config, hasFile bool, err 
 			_ = server.Set(name, value) // these accept any text
 		}
 	}
+	// These commands authenticate no one. The file may have an admin token, and leave TLS to the node's flags.
+	_ = server.Set("auth-enabled", "false")
 	if settings, err = config.Load(server, os.Getenv); err != nil {
 		return nil, false, exit.Usagef(exit.From(err).Hint, "%v", err)
 	}
