@@ -73,6 +73,7 @@ func TestBadInputDestroysNothing(t *testing.T) {
 	for _, occupied := range []string{c.Nodes[0].Dir, filepath.Dir(file)} {
 		unchanged(t, occupied, func() { c.fails("is not empty", "backup", "restore", file, "--dir", occupied) })
 	}
+	c.fails("pass --move-aside", "backup", "restore", file, "--dir", c.Nodes[0].Dir)
 
 	old := c.Nodes[0].Dir
 	unchanged(t, old, func() {

@@ -93,7 +93,7 @@ func (e *StartError) Hint() string {
 	case Unused:
 		return "if the cluster has run since then, " + rejoinHint + "; otherwise repeat the restore or recovery, and start the node within an hour"
 	case NotEmpty:
-		return "use an empty or new directory; nothing was changed"
+		return "use an empty or new directory, or pass --move-aside to holdfast backup restore; nothing was changed"
 	case InstallAborted:
 		return "run the restore or recovery again"
 	case InstallPending:
