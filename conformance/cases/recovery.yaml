@@ -29,6 +29,39 @@ cases:
       - A: fence ledger $a -> STALE
       - A: release $c -> ok
 
+  - name: renewal reveals a reverted disk
+    clauses: [HF-6.7]
+    nodes: 1
+    allow: [leaked-sessions]
+    steps:
+      - A: open ttl=15s
+      - A: acquire orders/1 -> granted $old
+      - copy-disk n1
+      - wait 50ms # cluster time counts milliseconds
+      - A: acquire orders/42 -> granted $a
+      - revert n1
+      - restart n1
+      - A: sees $a -> lost reason=forked
+      - A: sees $old -> lost reason=forked
+      - A: acquire orders/42 -> granted $b
+      - expect $b.token > $a.token
+
+  - name: batch reveals a reverted disk
+    clauses: [HF-6.7]
+    nodes: 1
+    allow: [leaked-sessions]
+    steps:
+      - A: open ttl=300s
+      - A: acquire orders/1 -> granted $old
+      - copy-disk n1
+      - wait 50ms
+      - A: acquire orders/42 -> granted $a
+      - revert n1
+      - restart n1
+      - A: acquire orders/43 -> SESSION_EXPIRED
+      - A: sees $a -> lost reason=forked
+      - A: sees $old -> lost reason=forked
+
   - name: grace period blocks and explains
     clauses: [HF-11.20, HF-4.14]
     nodes: 1

@@ -54,7 +54,7 @@ func (ex *execution) runnerStep(s *scenario.Step) error {
 		return ex.requestRelease(s)
 	case "cut", "freeze", "heal", "resolve", "fault", "clear-faults", "wire", "quiet":
 		return ex.networkStep(s)
-	case "pause", "resume", "kill", "restart", "transfer", "fill-disk", "wipe", "await-exit", "recover":
+	case "pause", "resume", "kill", "restart", "transfer", "fill-disk", "wipe", "copy-disk", "revert", "await-exit", "recover":
 		return ex.disrupt(s)
 	case "token", "revoke-tokens", "cert", "trust", "allow", "quota", "lock-policy", "audit":
 		return ex.securityStep(s)
@@ -261,6 +261,10 @@ func (ex *execution) disrupt(s *scenario.Step) error {
 			err = ex.env.Servers.Recover(ex.ctx, n, scenario.Duration(cmp.Or(s.Opt("grace"), "0s")))
 		case "wipe":
 			err = n.Wipe()
+		case "copy-disk":
+			err = n.CopyDisk()
+		case "revert":
+			err = n.Revert()
 		case "await-exit":
 			err = n.WaitExit(ex.timeout(s.Opts))
 		}

@@ -126,6 +126,8 @@ var verbs = map[string]verb{
 	"restart":    {usage: "restart n1 | nodes", minArgs: 1, maxArgs: 1, disruptsServers: true},
 	"recover":    {usage: "recover n1 [grace=]", minArgs: 1, maxArgs: 1, opts: []string{"grace"}, disruptsServers: true},
 	"wipe":       {usage: "wipe n1", minArgs: 1, maxArgs: 1, disruptsServers: true},
+	"copy-disk":  {usage: "copy-disk n1", minArgs: 1, maxArgs: 1, disruptsServers: true},
+	"revert":     {usage: "revert n1", minArgs: 1, maxArgs: 1, disruptsServers: true},
 	"swap":       {usage: "swap n1 n2", minArgs: 2, maxArgs: 2, disruptsServers: true},
 	"transfer":   {usage: "transfer leadership", minArgs: 1, maxArgs: 1, disruptsServers: true},
 	"cut":        {usage: "cut A [nodes=n1]", minArgs: 1, maxArgs: 1, opts: []string{"nodes"}},

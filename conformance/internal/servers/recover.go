@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -46,7 +45,7 @@ func (c *Cluster) Recover(ctx context.Context, n *Node, grace time.Duration) err
 		}
 	}
 	n.Kill()
-	dir := n.argv[slices.Index(n.argv, "--dir")+1]
+	dir := n.dir()
 	if c.old != nil {
 		if err := c.old.startCopy(ctx, dir); err != nil {
 			return err

@@ -309,7 +309,25 @@ func (n *Node) Kill() { n.process.Kill() }
 // Wipe kills the node and deletes its data directory.
 func (n *Node) Wipe() error {
 	n.Kill()
-	return os.RemoveAll(n.argv[slices.Index(n.argv, "--dir")+1])
+	return os.RemoveAll(n.dir())
+}
+
+func (n *Node) dir() string { return n.argv[slices.Index(n.argv, "--dir")+1] }
+
+// CopyDisk copies the data directory at one instant, as a volume snapshot does.
+func (n *Node) CopyDisk() error {
+	if err := n.Pause(); err != nil {
+		return err
+	}
+	return errors.Join(os.CopyFS(n.dir()+".copy", os.DirFS(n.dir())), n.Resume())
+}
+
+// Revert kills the node and replaces its data directory with the copy.
+func (n *Node) Revert() error {
+	if err := n.Wipe(); err != nil {
+		return err
+	}
+	return os.Rename(n.dir()+".copy", n.dir())
 }
 
 // Swap kills two nodes and exchanges their data directories, so that the members restart at each

@@ -1940,6 +1940,14 @@ components:
             $ref: '#/components/schemas/holdfast.v1.Operation'
           title: operations
           description: 'Operations to apply in order: 1 to 1,024, at most 256 KiB in total.'
+        knownDeadlineMs:
+          type: string
+          title: known_deadline_ms
+          format: int64
+          description: |-
+            The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
+             cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+          pattern: ^[0-9]{1,20}$
       title: ExecuteRequest
       additionalProperties: false
       description: ExecuteRequest is a batch of operations for one session.
@@ -5262,6 +5270,14 @@ components:
           description: |-
             Acknowledges that the client has the final result of every request ID up to and including this
              one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
+          pattern: ^[0-9]{1,20}$
+        knownDeadlineMs:
+          type: string
+          title: known_deadline_ms
+          format: int64
+          description: |-
+            The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
+             cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
           pattern: ^[0-9]{1,20}$
       title: RenewSessionRequest
       additionalProperties: false

@@ -167,12 +167,13 @@ func (s *Session) sendLoop() {
 func (s *Session) fillBatchLocked(b *batch) {
 	s.retryQueue = b.fill(s.retryQueue, func(*op) bool { return true })
 	s.newQueue = b.fill(s.newQueue, s.assignIDLocked)
-	b.session, b.acked = s.id, s.ackedLocked()
+	b.session, b.acked, b.deadlineMS = s.id, s.ackedLocked(), s.deadlineMS
 }
 
 // batch is the content of one Execute RPC.
 type batch struct {
 	session, acked uint64
+	deadlineMS     int64
 
 	ops   []*op
 	bytes int

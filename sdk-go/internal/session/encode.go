@@ -15,7 +15,8 @@ import (
 // This file encodes operations, and bounds their sizes for the batcher.
 
 func (b *batch) toProto() *v1.ExecuteRequest {
-	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, Operations: mapSlice(b.ops, (*op).toProto)}
+	return &v1.ExecuteRequest{SessionId: b.session, Acked: b.acked, KnownDeadlineMs: b.deadlineMS,
+		Operations: mapSlice(b.ops, (*op).toProto)}
 }
 
 // toProto runs without the session's mutex, and o may be in two batches, so it must not modify o.

@@ -34,7 +34,7 @@ func (s *Session) keepAlive() {
 			continue // a batch renewed the session in the meantime
 		}
 		s.lock()
-		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked()}
+		req := &v1.RenewSessionRequest{SessionId: s.id, Acked: s.ackedLocked(), KnownDeadlineMs: s.deadlineMS}
 		deadline := time.Now().Add(s.validUntilLocked(s.deadlineMS) - s.clock.Now())
 		s.unlock()
 		resp, timing, err := transport.Once(s.ctx, s.transport, opts,

@@ -109,6 +109,7 @@ export class Batcher {
       const request = create(ExecuteRequestSchema, {
         sessionId: this.session.id,
         acked: BigInt(this.acked),
+        knownDeadlineMs: BigInt(this.session.expiresAt),
         operations: ops.map((op) => op.toProto()),
       });
       void this.#send(ops, request);

@@ -14,6 +14,7 @@ export interface SessionControl extends SessionView {
   readonly ttlMs: number;
   readonly rttMs: number;
   readonly renewedAt: number;
+  readonly expiresAt: number;
   readonly earlyEvents: Map<bigint, EventsResponse>;
   readonly lifetime: AbortController;
   updateAnchor(timing: Timing, stamp: Stamp | undefined, deadlines: Deadlines | undefined): void;

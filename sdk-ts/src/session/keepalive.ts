@@ -35,6 +35,7 @@ export class Keepalive {
       const request = create(RenewSessionRequestSchema, {
         sessionId: session.id,
         acked: BigInt(session.batcher.acked),
+        knownDeadlineMs: BigInt(session.expiresAt),
       });
       try {
         const [response, timing] = await session.context.transport.callOnce(

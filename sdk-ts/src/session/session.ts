@@ -72,12 +72,12 @@ export class Session implements SessionControl {
   nextCheckAt = 0;
   /** Local send time of the latest request that is known to have renewed the session. */
   renewedAt = Number.NEGATIVE_INFINITY;
+  /** The session deadline in cluster time. It never decreases. */
+  expiresAt = 0;
 
   readonly #epoch: number;
   /** The maximum of `sentAt - clusterTime * MIN_CLOCK_RATE` over all responses. */
   #anchor = Number.NEGATIVE_INFINITY;
-  /** The session deadline in cluster time. It never decreases. */
-  #expiresAt = 0;
   #lastOwnerKey = 0;
   #timer: Timer | undefined;
 
@@ -128,11 +128,11 @@ export class Session implements SessionControl {
 
   /** Records a session deadline unless a later one is already known. */
   extendDeadline(deadlines: Deadlines): void {
-    this.#expiresAt = Math.max(this.#expiresAt, Number(deadlines.sessionMs));
+    this.expiresAt = Math.max(this.expiresAt, Number(deadlines.sessionMs));
   }
 
   /** Converts a cluster-time deadline, by default the session's, to local time minus the margin. */
-  validUntil(deadlineMs = this.#expiresAt): number {
+  validUntil(deadlineMs = this.expiresAt): number {
     const margin = Math.max(MIN_MARGIN_MS, 2 * this.rttMs) + this.context.marginMs;
     return this.#anchor + deadlineMs * MIN_CLOCK_RATE - margin;
   }

@@ -160,6 +160,7 @@ func New(config Config) *Services {
 			Spreader: config.Spreader,
 			Tracer:   config.Tracer,
 			Cluster:  config.Cluster,
+			View:     config.Node.View,
 
 			RecordActions: config.RecordActions,
 		}),

@@ -19,6 +19,8 @@ var notInCommands = []protoreflect.FullName{
 	"holdfast.peer.v1.Call.traces", "holdfast.v1.Operation.traceparent", "holdfast.v1.Operation.tracestate", // see TestTraceContextDoesNotAffectCommands
 	"holdfast.peer.v1.Identity.token_id",
 	"holdfast.v1.ReleaseRequest.refuse_cached", // the node that receives the call checks it (HF-32.18)
+	// The leader checks these before it proposes (HF-6.7).
+	"holdfast.v1.ExecuteRequest.known_deadline_ms", "holdfast.v1.RenewSessionRequest.known_deadline_ms",
 }
 
 // neverSet are the fields of a command that no call can set. A declaration only counts permits (HF-27.10).

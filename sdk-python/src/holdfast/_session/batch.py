@@ -136,7 +136,10 @@ class Batcher:
 
     def request(self, ops: list[Op]) -> lock_pb.ExecuteRequest:
         return lock_pb.ExecuteRequest(
-            session_id=self._session.id, acked=self.acked(), operations=[op.message() for op in ops]
+            session_id=self._session.id,
+            acked=self.acked(),
+            operations=[op.message() for op in ops],
+            known_deadline_ms=self._session.expires_ms,
         )
 
     def start_attempt(

@@ -48,7 +48,9 @@ class KeepAlive:
         def renew(stubs: Stubs) -> Any:
             with self._session.lock:
                 acked = self._session.batcher.acked()
-            request = session_pb.RenewSessionRequest(session_id=self._session.id, acked=acked)
+            request = session_pb.RenewSessionRequest(
+                session_id=self._session.id, acked=acked, known_deadline_ms=self._session.expires_ms
+            )
             return stubs.session.renew_session(request)
 
         failures = 0

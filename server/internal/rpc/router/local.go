@@ -26,6 +26,10 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 		r.setPreferredEndpoint(ctx, call, reply)
 		return reply
 	}
+	if err := r.reverts.check(ctx, call, commands[0]); err != nil {
+		r.Limits.Finish(ticket, nil)
+		return protoconv.ErrorReply(err)
+	}
 	start := time.Now()
 	committed, err := r.Proposer.Submit(ctx, proposer.Batch{Session: proposalQueue(commands[0]), Commands: commands})
 	r.Limits.Finish(ticket, committed.Results)
@@ -39,6 +43,7 @@ func (r *Router) executeLocal(ctx context.Context, call *peerv1.Call, commands [
 	}
 	r.recordOperations(applied...)
 	reply := protoconv.Reply(call, applied, r.localCluster())
+	r.reverts.remember(commands[0], reply)
 	r.redact(call.GetIdentity(), reply, applied...)
 	insertThrottled(reply.GetExecute(), ticket)
 	setThrottleTime(reply.GetExecute(), load)

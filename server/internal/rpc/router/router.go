@@ -38,6 +38,7 @@ type Router struct {
 	// fill a log entry, and other calls must not share that delay.
 	commands, renewals forwardBatcher
 	reads              readBatcher
+	reverts            *revertCheck
 	load               *overload.Controller
 	syncedAt           atomic.Pointer[time.Time] // start of a recent read barrier that this node has applied
 	stopping           context.Context
@@ -47,7 +48,7 @@ type Router struct {
 // New returns a Router. It runs goroutines only on behalf of requests.
 func New(config Config) *Router {
 	r := &Router{Config: config}
-	r.load = overload.New(r.queueingDelay)
+	r.load, r.reverts = overload.New(r.queueingDelay), newRevertCheck(r)
 	r.commands.router, r.renewals.router, r.reads.router = r, r, r
 	r.stopping, r.stop = context.WithCancelCause(context.Background())
 	return r

@@ -33,6 +33,7 @@ func newTestRouter(node *rpctest.Node) *Router {
 		Limits:   ratelimit.New(open.Policy, node.View),
 		Budget:   admission.NewBudget(0),
 		Cluster:  func() (string, uint32) { return "c", 0 },
+		View:     node.View,
 	})
 }
 

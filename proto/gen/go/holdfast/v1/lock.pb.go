@@ -119,9 +119,12 @@ type ExecuteRequest struct {
 	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
 	// Operations to apply in order: 1 to 1,024, at most 256 KiB in total.
-	Operations    []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Operations []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
+	// The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
+	// cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+	KnownDeadlineMs int64 `protobuf:"varint,4,opt,name=known_deadline_ms,json=knownDeadlineMs,proto3" json:"known_deadline_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ExecuteRequest) Reset() {
@@ -173,6 +176,13 @@ func (x *ExecuteRequest) GetOperations() []*Operation {
 		return x.Operations
 	}
 	return nil
+}
+
+func (x *ExecuteRequest) GetKnownDeadlineMs() int64 {
+	if x != nil {
+		return x.KnownDeadlineMs
+	}
+	return 0
 }
 
 // Operation is one element of a batch. It wraps the request message of the corresponding RPC.
@@ -3459,14 +3469,15 @@ var File_holdfast_v1_lock_proto protoreflect.FileDescriptor
 
 const file_holdfast_v1_lock_proto_rawDesc = "" +
 	"\n" +
-	"\x16holdfast/v1/lock.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto\"}\n" +
+	"\x16holdfast/v1/lock.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x18holdfast/v1/errors.proto\x1a\x17holdfast/v1/types.proto\"\xa9\x01\n" +
 	"\x0eExecuteRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
 	"\x05acked\x18\x02 \x01(\x04R\x05acked\x126\n" +
 	"\n" +
 	"operations\x18\x03 \x03(\v2\x16.holdfast.v1.OperationR\n" +
-	"operations\"\xee\x02\n" +
+	"operations\x12*\n" +
+	"\x11known_deadline_ms\x18\x04 \x01(\x03R\x0fknownDeadlineMs\"\xee\x02\n" +
 	"\tOperation\x127\n" +
 	"\aacquire\x18\x01 \x01(\v2\x1b.holdfast.v1.AcquireRequestH\x00R\aacquire\x127\n" +
 	"\arelease\x18\x02 \x01(\v2\x1b.holdfast.v1.ReleaseRequestH\x00R\arelease\x127\n" +

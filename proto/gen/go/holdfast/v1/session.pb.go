@@ -255,9 +255,12 @@ type RenewSessionRequest struct {
 	SessionId uint64 `protobuf:"varint,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Acknowledges that the client has the final result of every request ID up to and including this
 	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
-	Acked         uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Acked uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
+	// The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
+	// cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+	KnownDeadlineMs int64 `protobuf:"varint,3,opt,name=known_deadline_ms,json=knownDeadlineMs,proto3" json:"known_deadline_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RenewSessionRequest) Reset() {
@@ -300,6 +303,13 @@ func (x *RenewSessionRequest) GetSessionId() uint64 {
 func (x *RenewSessionRequest) GetAcked() uint64 {
 	if x != nil {
 		return x.Acked
+	}
+	return 0
+}
+
+func (x *RenewSessionRequest) GetKnownDeadlineMs() int64 {
+	if x != nil {
+		return x.KnownDeadlineMs
 	}
 	return 0
 }
@@ -1013,11 +1023,12 @@ const file_holdfast_v1_session_proto_rawDesc = "" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x124\n" +
 	"\tdeadlines\x18\x03 \x01(\v2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n" +
 	"\x05stamp\x18\x04 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +
-	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"J\n" +
+	"\acluster\x18\x05 \x01(\v2\x17.holdfast.v1.ClusterRefR\acluster\"v\n" +
 	"\x13RenewSessionRequest\x12\x1d\n" +
 	"\n" +
 	"session_id\x18\x01 \x01(\x04R\tsessionId\x12\x14\n" +
-	"\x05acked\x18\x02 \x01(\x04R\x05acked\"\xa9\x01\n" +
+	"\x05acked\x18\x02 \x01(\x04R\x05acked\x12*\n" +
+	"\x11known_deadline_ms\x18\x03 \x01(\x03R\x0fknownDeadlineMs\"\xa9\x01\n" +
 	"\x14RenewSessionResponse\x124\n" +
 	"\tdeadlines\x18\x01 \x01(\v2\x16.holdfast.v1.DeadlinesR\tdeadlines\x12(\n" +
 	"\x05stamp\x18\x02 \x01(\v2\x12.holdfast.v1.StampR\x05stamp\x121\n" +

@@ -140,7 +140,8 @@ public final class Batcher {
         maybeSend();
         return;
       }
-      request = ExecuteRequest.newBuilder().setSessionId(session.id).setAcked(acked());
+      request = ExecuteRequest.newBuilder().setSessionId(session.id).setAcked(acked())
+          .setKnownDeadlineMs(session.deadlineMs);
       lastSentAt = session.clock.now();
       maybeSend();
     } finally {

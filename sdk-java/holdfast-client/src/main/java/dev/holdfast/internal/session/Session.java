@@ -329,7 +329,8 @@ public sealed class Session permits BorrowedSession {
     RenewSessionRequest request;
     lock();
     try {
-      request = RenewSessionRequest.newBuilder().setSessionId(id).setAcked(batcher.acked()).build();
+      request = RenewSessionRequest.newBuilder().setSessionId(id).setAcked(batcher.acked())
+          .setKnownDeadlineMs(deadlineMs).build();
     } finally {
       unlock();
     }
