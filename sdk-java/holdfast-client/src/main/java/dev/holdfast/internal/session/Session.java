@@ -137,7 +137,7 @@ public sealed class Session permits BorrowedSession {
     setup.lock.afterUnlock(work);
   }
 
-  /** Runs a user callback on the executor after the session lock is released. */
+  /** Runs a task on the client's pool after the session lock is released. */
   public void dispatch(Runnable callback) {
     afterUnlock(() -> setup.executor.accept(callback));
   }
