@@ -30,7 +30,7 @@ cases:
       - A: release $c -> ok
 
   - name: renewal reveals a reverted disk
-    clauses: [HF-6.7]
+    clauses: [HF-10.15]
     nodes: 1
     allow: [leaked-sessions]
     steps:
@@ -47,7 +47,7 @@ cases:
       - expect $b.token > $a.token
 
   - name: batch reveals a reverted disk
-    clauses: [HF-6.7]
+    clauses: [HF-10.15]
     nodes: 1
     allow: [leaked-sessions]
     steps:

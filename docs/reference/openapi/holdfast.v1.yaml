@@ -1946,7 +1946,7 @@ components:
           format: int64
           description: |-
             The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
-             cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+             cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-10.15).
           pattern: ^[0-9]{1,20}$
       title: ExecuteRequest
       additionalProperties: false
@@ -5277,7 +5277,7 @@ components:
           format: int64
           description: |-
             The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
-             cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+             cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-10.15).
           pattern: ^[0-9]{1,20}$
       title: RenewSessionRequest
       additionalProperties: false

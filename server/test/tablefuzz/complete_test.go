@@ -19,7 +19,7 @@ var notInCommands = []protoreflect.FullName{
 	"holdfast.peer.v1.Call.traces", "holdfast.v1.Operation.traceparent", "holdfast.v1.Operation.tracestate", // see TestTraceContextDoesNotAffectCommands
 	"holdfast.peer.v1.Identity.token_id",
 	"holdfast.v1.ReleaseRequest.refuse_cached", // the node that receives the call checks it (HF-32.18)
-	// The leader checks these before it proposes (HF-6.7).
+	// The leader checks these before it proposes (HF-10.15).
 	"holdfast.v1.ExecuteRequest.known_deadline_ms", "holdfast.v1.RenewSessionRequest.known_deadline_ms",
 }
 

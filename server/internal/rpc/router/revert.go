@@ -18,7 +18,7 @@ import (
 
 const maxRememberedDeadlines = 1 << 15
 
-// revertCheck refuses a session whose client knows more of it than the lock table does (HF-6.7). Every command
+// revertCheck refuses a session whose client knows more of it than the lock table does (HF-10.15). Every command
 // extends its session's deadline, so a table that has lost one has an earlier deadline than the client:
 //
 //	at 1 s, a session with a TTL of 30 s is renewed    deadline 31 s    the disk is copied

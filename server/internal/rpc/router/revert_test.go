@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 )
 
-// HF-6.7
+// HF-10.15
 func TestSessionWithAForgottenDeadlineIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, table := proposer.New(proposer.Config{}), locktable.New()

@@ -121,7 +121,7 @@ type ExecuteRequest struct {
 	// Operations to apply in order: 1 to 1,024, at most 256 KiB in total.
 	Operations []*Operation `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
 	// The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
-	// cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+	// cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-10.15).
 	KnownDeadlineMs int64 `protobuf:"varint,4,opt,name=known_deadline_ms,json=knownDeadlineMs,proto3" json:"known_deadline_ms,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -257,7 +257,7 @@ type RenewSessionRequest struct {
 	// one. The server drops those deduplication entries (HF-7.2). 0 acknowledges nothing.
 	Acked uint64 `protobuf:"varint,2,opt,name=acked,proto3" json:"acked,omitempty"`
 	// The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
-	// cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+	// cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-10.15).
 	KnownDeadlineMs int64 `protobuf:"varint,3,opt,name=known_deadline_ms,json=knownDeadlineMs,proto3" json:"known_deadline_ms,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

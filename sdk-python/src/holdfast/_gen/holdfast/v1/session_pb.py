@@ -175,7 +175,7 @@ class RenewSessionRequest(Message[_RenewSessionRequestFields]):
             ```
         known_deadline_ms:
             The latest `deadlines.session_ms` that the client has received for this session, or 0. If the
-            cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-6.7).
+            cluster has forgotten it, its disks were reverted, and the call fails with SESSION_NOT_FOUND (HF-10.15).
 
             ```proto
             int64 known_deadline_ms = 3;
