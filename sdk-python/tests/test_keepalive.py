@@ -43,6 +43,8 @@ async def test_renewal_is_on_time_after_suspend() -> None:
     env.set_time(1081 + 1321)
     for _ in range(5):
         await run_ready_tasks()
-    assert env.transport.renewals == [session_pb.RenewSessionRequest(session_id=7, acked=1)]
+    assert env.transport.renewals == [
+        session_pb.RenewSessionRequest(session_id=7, acked=1, known_deadline_ms=3_601_000)
+    ]
     task.cancel()
     del loop.call_later

@@ -119,7 +119,7 @@ class SessionTest {
     assertFalse(env.server.hasPending(Method.RENEW_SESSION));
     env.time.advance(2200 * MS);
     assertTrue(env.server.hasPending(Method.RENEW_SESSION));
-    assertEquals(RenewSessionRequest.newBuilder().setSessionId(7).setAcked(1).build(),
+    assertEquals(RenewSessionRequest.newBuilder().setSessionId(7).setAcked(1).setKnownDeadlineMs(31_000).build(),
         env.server.requests.getLast());
   }
 
