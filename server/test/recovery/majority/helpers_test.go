@@ -127,7 +127,10 @@ func expectText(t *testing.T, got string, want ...string) {
 }
 
 func recoverCommand(t *testing.T, dir string, args ...string) *exec.Cmd {
-	return exec.CommandContext(bounded(t), binary, append([]string{"cluster", "recover", "--dir", dir}, args...)...)
+	if dir != "" { // otherwise --config names it
+		args = append([]string{"--dir", dir}, args...)
+	}
+	return exec.CommandContext(bounded(t), binary, append([]string{"cluster", "recover"}, args...)...)
 }
 
 func mustRecover(t *testing.T, dir string, args ...string) string {

@@ -66,7 +66,11 @@ func (c *cluster) file(node int, extension string) string {
 }
 
 func (c *cluster) setKey(node int, location string) {
-	noError(c.t, os.WriteFile(c.file(node, "yaml"), fmt.Appendf(nil, "encryption: {key: %q}\n", location), 0o600))
+	config := "{}\n"
+	if location != "" {
+		config = fmt.Sprintf("encryption: {key: %q}\n", location)
+	}
+	noError(c.t, os.WriteFile(c.file(node, "yaml"), []byte(config), 0o600))
 }
 
 // generateKey configures a node with a new key file, and returns the key's ID.

@@ -63,6 +63,7 @@ func TestSecurityGuide(t *testing.T) {
 		`system:admin.*policy\.set`,
 		`token:billing.*lock\.acquire.*payroll/1`,
 		`token:billing.*lock\.release.*invoices/42`,
+		`(?s)principal: +token:billing.*billing +lock +default +invoices`, // after the restore
 	} {
 		if !regexp.MustCompile(want).Match(out) {
 			t.Errorf("output does not match %q", want)
