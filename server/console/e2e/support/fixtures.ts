@@ -87,6 +87,7 @@ export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: Brow
     };
     page.on("pageerror", onError).on("request", onRequest);
     await use(page);
+    await page.unrouteAll({ behavior: "ignoreErrors" }); // or the next test would get this one's responses
     if (page.url().startsWith(cluster.nodes[0].url)) {
       // A dialog may cover these buttons.
       const buttons = page.locator("[aria-label=Dismiss], [aria-label='Sign out']");
