@@ -66,13 +66,13 @@ test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java
 lint: ## Run all linters, and check documents, generated files and API compatibility.
 	@+$(call run-steps,1,go-lint operator-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test bench-check generate-check)
 
-E2E_STEPS := chaos-quick server-e2e drill python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java tracing-e2e \
-             integrations-python integrations-postgres integrations-schedulers adapters-test operator-e2e install-e2e earlier-drivers
+E2E_STEPS := chaos-quick server-e2e python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java \
+             integrations-python adapters-test operator-e2e install-e2e earlier-drivers
 # Otherwise make would start the longest steps last, because they wait for these builds.
 $(E2E_STEPS:%=step-%): | build chaos-build earlier-build
 
 .PHONY: e2e
-e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, the drill and the other conformance cases. Requires the programs in .ci/run.
+e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, and the other conformance cases. Requires the programs in .ci/run.
 	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e earlier-sdks-e2e redis-proxy-e2e)
 
 .PHONY: race-quick
@@ -85,7 +85,7 @@ ONLY     ?= .
 COMMANDS ?= 10000000
 MINUTES  ?= 60
 
-RELEASE_STEPS := ci race conformance mutants model fuzz chaos chaos-moves overload drill deploy-test
+RELEASE_STEPS := ci e2e-long race conformance mutants model fuzz chaos chaos-moves overload drill deploy-test
 
 .PHONY: release-check
 release-check: ## Run CI and the longer tests in sequence (hours). A second run at the same commit skips what has passed.
@@ -95,6 +95,10 @@ release-check: ## Run CI and the longer tests in sequence (hours). A second run 
 .PHONY: ci
 ci:
 	.ci/run
+
+.PHONY: e2e-long
+e2e-long: ## Run the end-to-end tests for which CI has no time: floods, tracing, PostgreSQL and schedulers. Requires the programs in .ci/run.
+	@+$(call run-steps,2,floods-e2e tracing-e2e integrations-postgres integrations-schedulers)
 
 .PHONY: deploy-test
 deploy-test: ## Test the packages, image, Helm chart, operator, AWS module, proxies and documentation site. Requires Linux and root.

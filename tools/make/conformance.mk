@@ -19,10 +19,10 @@ conformance-test: conformance-drivers
 	$(CONFORMANCE) --level core --nodes min --pairs=false --out .cache/conformance/core
 	$(MIXED_RUN)
 
-# Run all other cases with each SDK.
+# Run all other cases with one flavor of each SDK.
 .PHONY: conformance-e2e
 conformance-e2e: conformance-drivers
-	$(CONFORMANCE) --min-level standard --nodes min --pairs=false --out .cache/conformance/other
+	$(CONFORMANCE) --min-level standard --nodes min --pairs=false --one-flavor --out .cache/conformance/other
 
 # Run all SDKs against one semaphore and one table of dining philosophers while killing leaders, and then as one partition group.
 MIXED_RUN := go run ./conformance/cmd/mixed-run -sdk $(CONFORMANCE_SDKS)

@@ -18,11 +18,13 @@ server-test:
 	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)|$(SEPARATE_PACKAGES)')
 
 # Results are not cached, because Go does not know that they depend on the server binary.
-# The 28 floods of TestMemoryStaysBounded take several minutes, so they run apart from the rest of their package.
-.PHONY: server-e2e
-server-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
+.PHONY: server-e2e floods-e2e
+server-e2e floods-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
 server-e2e: build object-servers earlier-build
 	$(GO_TEST) -count=1 -skip TestMemoryStaysBounded $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
+
+# The 28 floods of TestMemoryStaysBounded take several minutes.
+floods-e2e: build
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./open ./server/test/security/tenants
 	$(GO_TEST) -count=1 -run TestMemoryStaysBounded/./secure ./server/test/security/tenants
 

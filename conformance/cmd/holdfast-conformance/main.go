@@ -87,7 +87,7 @@ type options struct {
 	sdk, cmd, server, binary, root, level, minLevel, only, skip, nodes, dir, known, out string
 	scale                                                                               float64
 	jobs, repeat                                                                        int
-	pairs                                                                               bool
+	pairs, oneFlavor                                                                    bool
 }
 
 func parseFlags(name string, args []string) (*options, error) {
@@ -109,6 +109,7 @@ func parseFlags(name string, args []string) (*options, error) {
 	f.Float64Var(&o.scale, "time-scale", 1, "multiply timeouts by this factor on slow machines; lower bounds are not scaled")
 	f.IntVar(&o.jobs, "jobs", 16, "number of cases to run in parallel")
 	f.IntVar(&o.repeat, "repeat", 1, "number of times to run each case")
+	f.BoolVar(&o.oneFlavor, "one-flavor", false, "use only the default flavor of each SDK, unless a case names another")
 	f.BoolVar(&o.pairs, "pairs", true, "also test every ordered pair of SDKs, on the first cluster size that a case supports")
 	if err := f.Parse(args); err != nil {
 		return nil, err
@@ -165,7 +166,7 @@ func list(cases []*scenario.Case) {
 
 func (o *options) run(ctx context.Context, cases []*scenario.Case) (bool, error) {
 	cfg := suite.Config{Cases: cases, SDKs: map[string][]string{}, Server: o.server, Scale: o.scale, Jobs: o.jobs,
-		Pairs: o.pairs, Repeat: o.repeat, KnownFailures: map[string]suite.KnownFailures{}, Console: os.Stderr}
+		Pairs: o.pairs, OneFlavor: o.oneFlavor, Repeat: o.repeat, KnownFailures: map[string]suite.KnownFailures{}, Console: os.Stderr}
 	if info, err := os.Stderr.Stat(); err == nil {
 		cfg.Terminal = info.Mode()&os.ModeCharDevice != 0
 	}

@@ -36,3 +36,26 @@ cases:
 		}
 	}
 }
+
+func TestPlanCanKeepToDefaultFlavors(t *testing.T) {
+	cases, err := scenario.Parse("a.yaml", []byte(`area: a
+cases:
+  - {name: any, clauses: [HF-4.5], steps: ["A: try a -> granted"]}
+  - {name: named, clauses: [HF-4.5], flavor: async, steps: ["A: try a -> granted"]}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := runner{
+		cfg: Config{Cases: cases, Nodes: []int{1}, OneFlavor: true}, report: &Report{},
+		infos: []*pb.Driver{{Sdk: "fake", Flavors: []string{"sync", "async"}}},
+	}
+	r.plan()
+	var got []string
+	for _, run := range r.report.Runs {
+		got = append(got, fmt.Sprint(run.ID, run.Actors))
+	}
+	if want := []string{"a/any[A=fake/sync]", "a/named[A=fake/async]"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -31,6 +31,7 @@ type Config struct {
 	Scale         float64
 	Jobs          int
 	Pairs         bool // test all ordered SDK pairs on a case's first cluster size
+	OneFlavor     bool // use only the default flavor of each SDK, unless a case names another
 	Repeat        int
 	KnownFailures map[string]KnownFailures // by SDK
 	Console       io.Writer
@@ -214,7 +215,7 @@ func (r *runner) plan() plan {
 				if c.Nodes != 0 && c.Nodes != nodes {
 					continue
 				}
-				for _, assignment := range engine.Assignments(c, r.infos, pairs) {
+				for _, assignment := range engine.Assignments(c, r.sdksFor(c), pairs) {
 					group := &groups.regular
 					switch {
 					case c.Heavy:
@@ -239,6 +240,18 @@ func (r *runner) plan() plan {
 	shuffle(groups.disruptive)
 	shuffle(groups.heavy)
 	return groups
+}
+
+// sdksFor returns the SDKs with the flavors in which a case runs.
+func (r *runner) sdksFor(c *scenario.Case) []*pb.Driver {
+	if !r.cfg.OneFlavor || c.Flavor != "" {
+		return r.infos
+	}
+	var sdks []*pb.Driver
+	for _, info := range r.infos {
+		sdks = append(sdks, &pb.Driver{Sdk: info.GetSdk(), Flavors: info.GetFlavors()[:1], Features: info.GetFeatures()})
+	}
+	return sdks
 }
 
 // shuffle reorders runs deterministically, so that the runs of one expensive case or one SDK do not
