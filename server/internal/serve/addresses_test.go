@@ -91,8 +91,8 @@ func TestOneNodeChangesAddress(t *testing.T) {
 }
 
 // HF-10.8: containers that restart together can get new addresses, or each other's.
+// It is not parallel: under the race detector, five nodes without a leader need most of the package's one CPU.
 func TestAllNodesChangeAddress(t *testing.T) {
-	t.Parallel()
 	for name, c := range map[string]struct {
 		nodes int
 		swap  bool
