@@ -16,7 +16,6 @@ import (
 
 // HF-24.5
 func TestUnmountedStoreIsAnOutage(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		root, away := t.TempDir(), filepath.Join(t.TempDir(), "away")
 		w := startWard(t, 1, func(w *ward) { w.nodes[0].Backup.URL = root + "/" })

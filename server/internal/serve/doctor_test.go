@@ -266,10 +266,8 @@ func checkOf(pattern string) (severity, check string) {
 
 // HF-26.9, HF-26.10
 func TestDoctor(t *testing.T) {
-	t.Parallel()
 	for _, m := range mishaps {
 		t.Run(m.name, func(t *testing.T) {
-			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				w := startWard(t, cmp.Or(m.size, 3), m.setup)
 				w.want("!critical", "!warning", "!unknown")
@@ -301,7 +299,6 @@ func TestEveryDoctorCheckHasAMishap(t *testing.T) {
 
 // HF-26.9: the steps of a CA rotation, in the right order, cause no finding. The probe of the store is no backup.
 func TestDoctorPassesHealthyCluster(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWard(t, 3, nil)
 		next := pkitest.NewCA(t)
@@ -320,7 +317,6 @@ func TestDoctorPassesHealthyCluster(t *testing.T) {
 
 // HF-24.4, HF-26.9
 func TestBackupIsRepeatedWhenItsKeyIsLost(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWard(t, 3, func(w *ward) {
 			own, _ := encryption.GenerateKey()
@@ -344,7 +340,6 @@ func TestBackupIsRepeatedWhenItsKeyIsLost(t *testing.T) {
 
 // HF-26.11
 func TestDoctorFollowsTokenRotation(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWard(t, 1, nil)
 		wantExpiry := func(want float64) {

@@ -102,7 +102,6 @@ func startClusterOn(t *testing.T, network *memnet.Network) (nodes []*serve.Serve
 // HF-10.2: without a quorum, a command fails within 2s with NO_QUORUM or OUTCOME_UNKNOWN. Later
 // commands and linearizable reads fail immediately, and stale reads still work.
 func TestNoQuorum(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, testNoQuorum)
 }
 

@@ -74,7 +74,6 @@ func (w *ward) wantOverloaded(want ...string) {
 
 // HF-10.10, HF-26.9
 func TestOverloadIsReportedUntilItEnds(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := startWard(t, 3, nil)
 		monitor := w.createToken("monitor", "7776000s").GetSecret()

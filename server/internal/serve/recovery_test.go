@@ -60,7 +60,6 @@ func (n *supervised) DialContext(ctx context.Context, network, address string) (
 
 // testSite runs test with a cluster in which "job" is held.
 func testSite(t *testing.T, test func(s *site, n1, n2, n3 *supervised)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // epochs come from the clock
 		s := &site{t: t}

@@ -35,7 +35,6 @@ func withoutStore(w *ward) {
 
 // inWard runs a test in virtual time.
 func inWard(t *testing.T, size int, test func(w *ward)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { test(startWard(t, size, withoutStore)) })
 }
 
@@ -144,7 +143,6 @@ func startGrown(t *testing.T) (w *ward, alone string) {
 
 // HF-10.11: the copy says that n0 is the only voter.
 func TestNodeRevertedToBeforeItHadPeersCatchesUp(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, alone := startGrown(t)
 		w.nodes[0].server.Kill()
@@ -161,7 +159,6 @@ func TestNodeRevertedToBeforeItHadPeersCatchesUp(t *testing.T) {
 
 // HF-10.11: no evidence exists while the others are down.
 func TestNodeThatLedAloneAfterARevertStopsForGood(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w, alone := startGrown(t)
 		for _, n := range w.nodes {
@@ -231,7 +228,6 @@ func TestOnlyVoterWithDamagedLastBlockStartsInGrace(t *testing.T) {
 
 // inAuditedWard is like inWard, but each node has its audit log outside its data directory.
 func inAuditedWard(t *testing.T, size int, test func(w *ward)) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		test(startWard(t, size, func(w *ward) {
 			withoutStore(w)

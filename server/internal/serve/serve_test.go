@@ -21,6 +21,7 @@ import (
 
 func TestMain(m *testing.M) {
 	// These tests mostly wait for timeouts, so parallelism need not depend on the number of CPUs.
+	// Those in virtual time never wait, and are not parallel, because they would starve the others.
 	// An explicit -parallel flag is parsed later and takes precedence.
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)

@@ -18,7 +18,6 @@ import (
 
 // HF-10.14
 func TestBusyLeaderNamesItsReadyFollowers(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var delay atomic.Int64
 		w := startWard(t, 3, func(w *ward) {
