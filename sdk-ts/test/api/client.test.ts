@@ -386,9 +386,15 @@ describe("errors", () => {
 
 test("an idle client has one connection, and batches and reads open their own", async (t) => {
   const prefaces: string[] = []; // the first three bytes of each connection
+  const batchAnswered = Promise.withResolvers<Buffer>();
   const proxy = net.createServer((from) => {
-    from.once("data", (first) => prefaces.push(first.toString("latin1", 0, 3)));
-    pipeline(from, net.connect(Number(new URL(server.url).port), "127.0.0.1"), from, () => undefined);
+    const to = net.connect(Number(new URL(server.url).port), "127.0.0.1");
+    from.once("data", (first) => {
+      const preface = first.toString("latin1", 0, 3);
+      prefaces.push(preface);
+      if (preface === "POS") to.once("data", batchAnswered.resolve);
+    });
+    pipeline(from, to, from, () => undefined);
   });
   await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
   t.after(() => proxy.close());
@@ -400,7 +406,7 @@ test("an idle client has one connection, and batches and reads open their own", 
   const n = uniqueName();
   const held = await client.lock(n).acquire();
   const wait = proxied.lock(n).acquire();
-  await waitForWaiters(client, n, 1);
+  await batchAnswered.promise; // a grant that overtook this response would put the release in a second batch
   await held.release();
   await (await wait).release(); // the grant arrives as an event on the first connection
   assert.deepEqual(prefaces, ["PRI", "POS"]);
