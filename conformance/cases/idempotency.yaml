@@ -188,7 +188,8 @@ cases:
       - await $w -> granted
 
   # The server keeps 1,024 deduplication entries per session, so 1,100 acquires evict an earlier
-  # one.
+  # one. A queued request moves the event stream to the leader. These cases freeze it only afterwards, because an SDK
+  # that cannot open a stream polls for the outcome.
   - name: grant event after a stale cancel is released
     clauses: [HF-7.2, HF-7.5, HF-11.6]
     steps:
@@ -197,6 +198,9 @@ cases:
       - revoke $warm "confirm that the event stream is open"
       - B: sees $warm -> lost reason=revoked
       - B: acquire orders/42 -> queued $w
+      - B: acquire moved -> granted $moved
+      - revoke $moved "confirm that it is open again"
+      - B: sees $moved -> lost reason=revoked
       - freeze B streams
       - A: release $a -> ok
       - B: flood 1100 bulk -> granted
@@ -217,6 +221,9 @@ cases:
       - revoke $warm "confirm that the event stream is open"
       - B: sees $warm -> lost reason=revoked
       - B: acquire orders/42 -> queued $w
+      - B: acquire moved -> granted $moved
+      - revoke $moved "confirm that it is open again"
+      - B: sees $moved -> lost reason=revoked
       - freeze B streams
       - A: release $a -> ok
       - B: flood 1100 bulk -> granted
@@ -237,6 +244,9 @@ cases:
       - revoke $warm "confirm that the event stream is open"
       - B: sees $warm -> lost reason=revoked
       - B: acquire orders/42 -> queued $w
+      - B: acquire moved -> granted $moved
+      - revoke $moved "confirm that it is open again"
+      - B: sees $moved -> lost reason=revoked
       - freeze B streams
       - A: release $a -> ok
       - B: flood 1100 bulk -> granted
@@ -287,6 +297,9 @@ cases:
       - revoke $warm "confirm that the event stream is open"
       - B: sees $warm -> lost reason=revoked
       - B: acquire orders/42 owner=job -> queued $w
+      - B: acquire moved -> granted $moved
+      - revoke $moved "confirm that it is open again"
+      - B: sees $moved -> lost reason=revoked
       - freeze B streams
       - A: release $a -> ok
       - B: flood 1100 bulk -> granted
@@ -310,6 +323,9 @@ cases:
       - revoke $warm "confirm that the event stream is open"
       - B: sees $warm -> lost reason=revoked
       - B: acquire orders/42 -> queued $w
+      - B: acquire moved -> granted $moved
+      - revoke $moved "confirm that it is open again"
+      - B: sees $moved -> lost reason=revoked
       - freeze B streams
       - A: release $a -> ok
       - B: flood 1100 bulk -> granted
