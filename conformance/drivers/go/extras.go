@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"time"
+	"weak"
 
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
@@ -35,12 +36,14 @@ func (d *driver) contextCause(handle string) *pb.Result {
 }
 
 func abandon(ctx context.Context, c *holdfast.Client) *pb.Result {
-	if _, err := c.Lock("abandoned").Acquire(ctx); err != nil {
+	h, err := c.Lock("abandoned").Acquire(ctx)
+	if err != nil {
 		return result(err)
 	}
-	for range 10 {
-		runtime.GC()
+	dropped := weak.Make(h)
+	for end := time.Now().Add(2 * time.Second); dropped.Value() != nil && time.Now().Before(end); {
 		time.Sleep(100 * time.Millisecond)
+		runtime.GC()
 	}
 	return &pb.Result{Rows: []*pb.Row{row("acquired", "true")}}
 }

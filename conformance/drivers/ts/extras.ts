@@ -14,13 +14,15 @@ const reasonOf = (call: Promise<unknown>): Promise<string> =>
 
 export const CLIENT_EXTRAS: Record<string, (client: Client) => Promise<Record<string, string | boolean>>> = {
   async abandon(client) {
-    await client.lock("abandoned").acquire().then(() => undefined);
+    const dropped = await client.lock("abandoned").acquire().then((handle) => new WeakRef(handle));
+    const end = performance.now() + 2000;
     setFlagsFromString("--expose-gc");
     const collect = runInNewContext("gc") as () => void;
-    for (let i = 0; i < 10; i++) {
+    await sleep(1000); // until then, the SDK keeps the handle reachable
+    do {
       await sleep(200);
       collect();
-    }
+    } while (dropped.deref() !== undefined && performance.now() < end);
     return { acquired: true };
   },
   async withdraw(client) {
