@@ -323,6 +323,8 @@ func wireFields(kind string, r model.Result) model.Result {
 		SessionDeadline: r.SessionDeadline, Grant: r.Grant}
 	o.Grant.Parents, o.Grant.WasCached = nil, false // responses do not have them
 	switch {
+	case kind == "OpenSession" && o.Outcome == "REJECTED":
+		o.First, o.Session, o.SessionDeadline = 0, 0, 0 // the error does not name the session that has the nonce
 	case o.Outcome == "REJECTED":
 		o.First = 0 // errors are not marked as replays
 	case kind == "Release" && o.Outcome == "DONE":

@@ -103,6 +103,19 @@ func TestVerifyResolvesUnknownAttempts(t *testing.T) {
 	}
 }
 
+// HF-7.4
+func TestVerifyAcceptsRetryOfExpiredOpenSession(t *testing.T) {
+	open := model.Command{Kind: "OpenSession", Namespace: "default", TTL: 1000, Nonce: "1"}
+	other := model.Command{Kind: "OpenSession", Namespace: "default", TTL: 60000, Nonce: "2"}
+	h := newHistory(model.Command{Kind: "Bootstrap", Name: "c"}, open, other, open)
+	retry := &h.Attempts[2]
+	retry.WireOnly = true
+	retry.Result = model.Result{At: retry.Result.At, Outcome: "REJECTED", Rejection: "SESSION_EXPIRED", Ended: "SESSION_EXPIRED"}
+	if _, err := Verify(h); err != nil {
+		t.Error(err)
+	}
+}
+
 // wireHistory returns validHistory as an API client records it: with wire fields only, with outcome
 // events, and without the effects on replicas.
 func wireHistory() History {
