@@ -1,5 +1,7 @@
 package dial
 
+import "runtime"
+
 // Suspend keeps the process's dials queued until the returned function is called.
 func Suspend() (resume func()) {
 	for { // the previous round may still be ending
@@ -8,7 +10,7 @@ func Suspend() (resume func()) {
 		processPacer.running = true
 		processPacer.mu.Unlock()
 		if !running {
-			return processPacer.run
+			return func() { processPacer.run(runtime.Gosched) }
 		}
 	}
 }

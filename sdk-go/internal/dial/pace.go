@@ -9,11 +9,19 @@ import (
 	"time"
 )
 
+const (
+	// dialInterval is several times the CPU time of a TLS handshake, so that most of a long round is left for other work.
+	dialInterval = 10 * time.Millisecond
+	// maxDialsPerRound limits the burst after a pause of the process.
+	maxDialsPerRound = 32
+)
+
 // processPacer is shared by all clients, because they share the process's CPUs.
 var processPacer pacer
 
 // pacer starts one dial per round of the Go scheduler, which has no priorities. In a process with thousands of
-// clients, TLS handshakes would otherwise delay renewals until these time out and dial too.
+// clients, TLS handshakes would otherwise delay renewals until these time out and dial too. A long round allows one more
+// dial for each dialInterval, because hundreds of busy clients would otherwise keep the rest from ever connecting.
 //
 // Urgent dials go first, in the order of their deadlines. Of the others, the latest goes first, because an
 // old one may not complete before its request times out. The dial timeout bounds the queue. The zero value is
@@ -57,7 +65,7 @@ func Track(ctx context.Context) (context.Context, *Request) {
 func (r *Request) Queued() bool { return r.queued.Load() }
 
 // Yield blocks until no urgent dial of the process is waiting, ctx is done, or the limit has passed. Dials start
-// once per scheduler round, and rounds are short only if other work stays out of them.
+// sooner if scheduler rounds are short, which they are only if other work stays out of them.
 func Yield(ctx context.Context, limit time.Duration) {
 	processPacer.mu.Lock()
 	started := processPacer.started
@@ -94,7 +102,7 @@ func (p *pacer) wait(ctx context.Context) error {
 	}
 	if !p.running {
 		p.running = true
-		go p.run()
+		go p.run(runtime.Gosched)
 	}
 	p.mu.Unlock()
 
@@ -113,9 +121,17 @@ func (p *pacer) wait(ctx context.Context) error {
 	return err
 }
 
-func (p *pacer) run() {
-	for p.next() {
-		runtime.Gosched()
+// run starts dials until none is waiting. endRound yields to the other goroutines.
+func (p *pacer) run(endRound func()) {
+	for dials := 1; ; {
+		for range dials {
+			if !p.next() {
+				return
+			}
+		}
+		start := time.Now()
+		endRound()
+		dials = min(1+int(time.Since(start)/dialInterval), maxDialsPerRound)
 	}
 }
 

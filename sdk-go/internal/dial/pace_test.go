@@ -45,3 +45,22 @@ func TestPacerOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestLongRoundsStartMoreDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, waiting := &pacer{running: true}, 1+1+6+maxDialsPerRound+1
+		for range waiting {
+			go func() { _ = p.wait(t.Context()) }()
+		}
+		synctest.Wait()
+		rounds := []time.Duration{dialInterval / 2, 5 * dialInterval, time.Hour, 0, 0}
+		var started []int
+		p.run(func() {
+			started, waiting = append(started, waiting-len(p.waiters)), len(p.waiters)
+			time.Sleep(rounds[len(started)-1])
+		})
+		if want := []int{1, 1, 6, maxDialsPerRound, 1}; !slices.Equal(started, want) {
+			t.Errorf("dials per round = %v, want %v", started, want)
+		}
+	})
+}
