@@ -44,6 +44,20 @@ cases:
       - server sessions -> 1 session
       - wire A open -> calls n=2 nonces=1
 
+  - name: open starts again if its session expired unconfirmed
+    clauses: [HF-11.40, HF-7.4]
+    steps:
+      - A: open ttl=5s call-timeout=60s
+      - fault A open drop-response
+      - fault A open error=NO_QUORUM times=0
+      - A: acquire orders/1 -> pending $w
+      - server sessions -> 1 session
+      - server sessions within=15s -> no session
+      - clear-faults A
+      - await $w -> granted within=30s
+      - server sessions -> 1 session
+      - wire A open -> calls nonces=2
+
   - name: open survives three dropped requests
     clauses: [HF-7.4, HF-11.7]
     steps:

@@ -13,6 +13,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -119,6 +120,9 @@ func Open(ctx context.Context, router transport.Target, cfg Config) (*Session, e
 			home = svc.Transport()
 			return svc.Session().OpenSession(ctx, req)
 		})
+	if e, ok := errors.AsType[*apierror.Error](err); ok && e.Reason == apierror.SessionExpired {
+		return Open(ctx, router, cfg) // a retry found that the session of a lost response has ended (HF-11.40)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -153,7 +153,7 @@ export class Core {
 
   /**
    * Returns the live session, opening one if necessary. If opening took so long that the session
-   * has already expired locally, another one is opened.
+   * has already expired, locally or at the server, another one is opened (HF-11.40).
    */
   async session(signals: readonly (AbortSignal | undefined)[] = [], wait?: WaitParams): Promise<Session> {
     const { router } = this;
@@ -164,8 +164,12 @@ export class Core {
         if (!passed) await this.clusterCheck.verify(router.seed, callSignal);
         for (;;) {
           if (!this.#opening?.usable) this.#opening = new SessionOpener((openSignal) => this.#open(router, openSignal));
-          const session = await this.#opening.join(callSignal);
-          if (session.alive()) return session;
+          try {
+            const session = await this.#opening.join(callSignal);
+            if (session.alive()) return session;
+          } catch (e) {
+            if (!HoldfastError.is(e, "SESSION_EXPIRED")) throw e;
+          }
         }
       }),
     );

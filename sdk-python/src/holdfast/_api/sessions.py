@@ -7,7 +7,7 @@ import weakref
 from collections.abc import Iterable
 from typing import Any
 
-from .._errors import Reason, error
+from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1 import session_pb
 from .._protoconv import duration_to_proto
 from .._runtime.engine import (
@@ -63,7 +63,13 @@ async def open_session(
         return stubs.session.open_session(request)
 
     await asyncio.sleep(home.throttle.remaining())  # An earlier attempt may have been refused.
-    response, timing = await router.call_with_retry(OPEN_SESSION, rpc)
+    try:
+        response, timing = await router.call_with_retry(OPEN_SESSION, rpc)
+    except HoldfastError as e:
+        if e.reason is not Reason.SESSION_EXPIRED:
+            raise
+        # A retry found that the session of a lost response has ended (HF-11.40).
+        return await open_session(config, engine, router, sessions, lock, telemetry)
     session = Session(
         response,
         timing,

@@ -170,7 +170,12 @@ public final class ClientCore {
         "open session", 0);
     call.outcome().whenComplete((response, e) -> {
       if (e != null) {
-        future.fail((HoldfastException) e);
+        var error = (HoldfastException) e;
+        if (error.reason() == Reason.SESSION_EXPIRED) {
+          timers.execute(openTask(future)); // the session of a lost response has ended (HF-11.40)
+        } else {
+          future.fail(error);
+        }
         return;
       }
       Session session = new Session(sessionSetup(response.source()), response);
