@@ -34,6 +34,12 @@ type records struct {
 	hasGap, hasMoves bool // if false, every answer must be complete and exact
 	// awayUntil is the last time at which each namespace was served by another cluster, which may have granted anything.
 	awayUntil map[string]time.Time
+	lastSeen  map[int64]seenHold // by grant, as of the last batch that the node applied
+}
+
+type seenHold struct {
+	*interval
+	metadata string
 }
 
 // interval is a hold or a wait in the model.
@@ -104,8 +110,13 @@ func (p *pair) diffRecords(b lockcmd.Batch, fx lockcmd.Effects, commands []model
 	consumers := journal.Consumers{r.history, r.stats}
 	if recovered || b.Index >= firstMissed && b.Index <= lastMissed {
 		r.hasGap = true
+		r.mergeUndoneChanges(p.model)
 		consumers.Restored(journal.Snapshot{Index: b.Index, Time: fx.Time, Admission: p.table.AdmissionState()})
 		return ""
+	}
+	r.lastSeen = map[int64]seenHold{}
+	for _, g := range p.model.Grants {
+		r.lastSeen[g.ID] = seenHold{r.find(model.Index{}, g.ID), g.Metadata}
 	}
 	consumers.Applied(&journal.Entry{Appended: r.now, Commands: b.Commands, Effects: fx})
 	if b.Index%restoreEvery == 0 {
@@ -126,6 +137,18 @@ func (p *pair) diffRecords(b lockcmd.Batch, fx lockcmd.Effects, commands []model
 	}
 	return cmp.Or(r.diffHistory(p.table, random, basis.namespace, name),
 		r.diffStats(p.table, random, basis.namespace, pick(random, []string{name, top, ""})))
+}
+
+// mergeUndoneChanges continues the holds whose metadata has changed and changed back during a gap (HF-20.4).
+func (r *records) mergeUndoneChanges(m *model.Table) {
+	for _, g := range m.Grants {
+		seen, ok := r.lastSeen[g.ID]
+		if ok && seen.result != "" && seen.metadata == g.Metadata && seen.token == g.Token && seen.hasClaims(g.Explicit) {
+			current := r.find(model.Index{}, g.ID)
+			r.intervals = slices.DeleteFunc(r.intervals, func(i *interval) bool { return i == current })
+			seen.end, seen.length, seen.result, seen.cached = time.Time{}, 0, "", current.cached
+		}
+	}
 }
 
 // observe adds the model's effects to the intervals and samples, and reports whether the batch was a recovery.

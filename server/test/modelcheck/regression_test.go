@@ -226,3 +226,20 @@ func TestEndOfGracePeriodResetsWakeups(t *testing.T) {
 		batchAt(3, 0, &lockcmd.Recover{Epoch: 1, SessionKey: 1, Grace: 1000}, waiter),
 		batchAt(4, 1000))
 }
+
+// HF-20.4: a node cannot see a change of metadata that is undone among the batches that it misses.
+func TestMetadataChangesBackDuringGap(t *testing.T) {
+	set := func(metadata string) *lockcmd.Renew {
+		return &lockcmd.Renew{Caller: callerFor(1), Grant: 1, SetMetadata: true, Metadata: metadata}
+	}
+	batches := []lockcmd.Batch{
+		openSessions(30_000),
+		batchAt(2, 100, &lockcmd.SetSemantics{Version: 5}, acquire(1, "", 0, claim("a", lockcmd.X))),
+		batchAt(firstMissed, 200, set("changed")),
+		batchAt(lastMissed, 300, set("")),
+	}
+	for i := range uint64(20) { // each batch asks about a random period
+		batches = append(batches, batchAt(lastMissed+1+i, 400+lockcmd.Millis(i)))
+	}
+	assertAgree(t, lockcmd.DefaultTuning, batches...)
+}
