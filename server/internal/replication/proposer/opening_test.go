@@ -47,8 +47,8 @@ func TestOpeningPrecedesTheCommandsOfEveryTerm(t *testing.T) {
 // HF-6.5
 func TestRejectedOpeningIsProposedAgain(t *testing.T) {
 	asFollower(t, slowOpening(), func(r *fixture) {
-		r.log.Hold()
 		r.log.Lead()
+		r.log.Hold() // while the opening is being prepared
 		time.Sleep(10 * latency)
 		r.log.Reject()
 		r.log.Release()
