@@ -27,7 +27,7 @@ var jobFiles = map[string]string{
 	// A worker runs until the file "finish" exists. It logs INT and TERM but does not exit on them.
 	"worker": `trap 'echo TERM >> signals' TERM; trap 'echo INT >> signals' INT; trap 'echo yes > resized' WINCH; . ./plain`,
 	"plain":  `echo $$ > worker.pid; while [ -e plain ] && [ ! -e finish ]; do sleep 0.1; done; exit 0`,
-	"reader": `read line; echo $line > first; read line; echo $line > second`,
+	"reader": `echo $$ > reader.pid; read line; echo $line > first; read line; echo $line > second`,
 	// The next holder reports whether the worker is alive. A process without a working directory has exited.
 	"next": `if [ -e /proc/$(cat worker.pid)/cwd ]; then echo overlap; else echo exclusive; fi > verdict`,
 }
@@ -361,6 +361,8 @@ func TestLockOnATerminalAgainstFlock(t *testing.T) {
 			j.await("first")
 			press(ctrlZ)
 			j.await("suspended")
+			reader := j.pidIn("reader.pid") // it can still take input after the outermost process has stopped
+			j.waitUntil("the reader to stop", func() bool { return stat(reader).State == "T" })
 			press("go\ntwo\n")
 			if got := j.await("second"); got != "two" {
 				j.Errorf("the command read %q after fg", got)
