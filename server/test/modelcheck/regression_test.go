@@ -241,5 +241,8 @@ func TestMetadataChangesBackDuringGap(t *testing.T) {
 	for i := range uint64(20) { // each batch asks about a random period
 		batches = append(batches, batchAt(lastMissed+1+i, 400+lockcmd.Millis(i)))
 	}
+	for i := 2; i < len(batches); i++ {
+		batches[i].Version = 5
+	}
 	assertAgree(t, lockcmd.DefaultTuning, batches...)
 }
