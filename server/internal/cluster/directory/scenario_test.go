@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -142,6 +143,44 @@ func TestMoveIsNotCommittedWhileTargetIsDown(t *testing.T) {
 	w.wantText(w.wantPhase(phaseDraining).GetError(), "cluster west")
 	w.run(time.Second)
 	w.wantHome("a", "east")
+}
+
+// interceptor calls a function before each message that a node sends.
+type interceptor struct {
+	Transport
+	before func(endpoint string)
+}
+
+func (i interceptor) Call(ctx context.Context, endpoints []string, req proto.Message) (proto.Message, error) {
+	i.before(endpoints[0])
+	return i.Transport.Call(ctx, endpoints, req)
+}
+
+// HF-31.8: a coordinator has fetched the export and checks the target, when the source is restored and its successor pins that.
+func TestMoveIsNotCommittedOnSealThatRestoreHasUndone(t *testing.T) {
+	w, _ := movedWorld(t)
+	w.release("a")
+	backup, directory := w.sites["east"].backup(), w.sites[hub]
+	w.accept(hub, moveRequest("a", "west"))
+	deposed, restored := directory.node, false
+	deposed.Transport = interceptor{w, func(endpoint string) {
+		if endpoint == "west" && w.sites["east"].table.Placement("a").State == lockcmd.Sealed {
+			w.restore("east", backup)
+			directory.restart()
+			directory.node.poll(t.Context(), "east")
+			restored = true
+		}
+	}}
+	for range 10 {
+		if deposed.poll(t.Context(), "east"); restored {
+			break
+		}
+		w.advance(busyInterval)
+	}
+	if !restored {
+		w.fatalf("the source was not sealed")
+	}
+	w.wantPhase(phaseDraining)
 }
 
 // HF-31.4
