@@ -172,7 +172,8 @@ func TestMoveIsNotCommittedOnSealThatRestoreHasUndone(t *testing.T) {
 		}
 	}}
 	for range 10 {
-		if deposed.poll(t.Context(), "east"); restored {
+		deposed.poll(t.Context(), "east")
+		if restored {
 			break
 		}
 		w.advance(busyInterval)
