@@ -175,7 +175,7 @@ func (t *Table) Apply(b Batch) (effects Effects) {
 	t.notifyContention()
 	t.rotateBacklog()
 	effects.Time, effects.Events = t.T, t.events
-	t.hasBacklog = slices.ContainsFunc(t.backlog, t.isPending) || slices.ContainsFunc(t.Queue, t.grantable)
+	t.hasBacklog = slices.ContainsFunc(t.backlog, t.hasWork) || slices.ContainsFunc(t.Queue, t.grantable)
 	effects.Backlog = t.hasBacklog
 	return effects
 }
@@ -248,7 +248,7 @@ func (t *Table) drainBacklog() {
 		e := t.backlog[0]
 		t.backlog = t.backlog[1:]
 		namespace := e.namespace()
-		if !t.isPending(e) && e != (workItem{label: namespace}) {
+		if !t.hasWork(e) {
 			continue
 		}
 		t.lastServed = namespace
@@ -315,6 +315,11 @@ func (t *Table) serve(namespace string) {
 	if item := (workItem{label: namespace}); t.grantWaiters(namespace) && !slices.Contains(t.backlog, item) {
 		t.backlog = append(t.backlog, item)
 	}
+}
+
+// hasWork reports whether a backlog item is pending, or stands for a namespace that has to be served.
+func (t *Table) hasWork(e workItem) bool {
+	return t.isPending(e) || e == workItem{label: e.namespace()}
 }
 
 // isPending reports whether a backlog item refers to an object that still has to be ended.

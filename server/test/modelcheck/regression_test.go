@@ -246,3 +246,25 @@ func TestMetadataChangesBackDuringGap(t *testing.T) {
 	}
 	assertAgree(t, lockcmd.DefaultTuning, batches...)
 }
+
+// HF-2.3a: a namespace keeps its backlog item until it is served, even if a grace period suspends its grantable waiter.
+func TestGracePeriodLeavesBacklogItem(t *testing.T) {
+	lease := func(session lockcmd.SessionID) *lockcmd.Acquire {
+		c := acquire(session, "", 0, claim("b", lockcmd.X))
+		c.Lease = 100
+		return c
+	}
+	batches := []lockcmd.Batch{
+		batchAt(1, 0, append(openSessions(30_000, 30_000).Commands, &lockcmd.OpenSession{Namespace: "other", TTL: 30_000})...),
+		batchAt(2, 0, &lockcmd.SetSemantics{Version: 5}, acquire(1, "", 0, claim("a", lockcmd.X)), acquire(2, "", 60_000, claim("a", lockcmd.X))),
+		batchAt(3, 0, lease(1), lease(3)), // their expiries use up the budgets of two batches
+		batchAt(4, 100, &lockcmd.Release{Caller: callerFor(1), Grant: 1}),
+		batchAt(5, 100, &lockcmd.BeginTerm{GracePeriod: 200, StartGrace: lockcmd.GraceAfterRevert}),
+		batchAt(6, 100),
+		batchAt(7, 300),
+	}
+	for i := 2; i < len(batches); i++ {
+		batches[i].Version = 5
+	}
+	assertAgree(t, lockcmd.Tuning{BatchWork: 1, PassLimit: 64, DedupEntries: 10, RetainedSessions: 100}, batches...)
+}
