@@ -13,7 +13,7 @@ import (
 func (f *fixture) run(leader bool) (stop func()) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	f.leader.Store(leader)
-	go f.Run(ctx)
+	f.runUntil(ctx)
 	settle(2 * time.Second)
 	return func() {
 		f.t.Helper()

@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,9 +17,16 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 
+// runUntil runs the scheduler in the background. The test waits for its last write before it removes the store.
+func (f *fixture) runUntil(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { f.Run(ctx) })
+	f.t.Cleanup(wg.Wait)
+}
+
 // start runs the scheduler as the leader.
 func (f *fixture) start() {
-	go f.Run(f.t.Context())
+	f.runUntil(f.t.Context())
 	f.setLeader(true)
 }
 
