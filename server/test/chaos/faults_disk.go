@@ -34,12 +34,15 @@ func diskFull(r *round) (func() error, error) {
 	}
 	_ = f.Sync() // may fail with ENOSPC
 	return func() error {
+		// Without the sync, a power loss that follows would bring the file back.
+		err := errors.Join(os.Remove(filler), run("sync", "-f", r.node(i).Dir))
+		// A write that has just failed may be stopping the node. Wait until it is ready or has exited.
+		_ = r.awaitReady(i)
 		if r.node(i).PID() == 0 {
 			r.countEffect("disk-full: node stopped")
 			r.archiveLog(i)
 		}
-		// Without the sync, a power loss that follows would bring the file back.
-		return errors.Join(os.Remove(filler), run("sync", "-f", r.node(i).Dir))
+		return err
 	}, nil
 }
 
