@@ -177,13 +177,16 @@ func isConnectionError(err error) bool {
 // testAllowed calls each method with the weakest role that is sufficient.
 func (m *matrix) testAllowed(t *testing.T) {
 	var wg sync.WaitGroup
+	slots := make(chan struct{}, 4) // all methods at once can overload a slow machine, whose nodes then refuse calls
 	for _, method := range clientMethods() {
 		c := methodCases[method.name()]
 		role, request := strings.Fields(c.allowed)[0], cmp.Or(c.harmless, c.request)
 		if role == owner {
 			role = "lock"
 		}
+		slots <- struct{}{}
 		wg.Go(func() {
+			defer func() { <-slots }()
 			for _, cred := range m.byRole[role] {
 				holder := m.root
 				if c.allowed == owner {
