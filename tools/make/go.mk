@@ -99,9 +99,11 @@ precompile-tests:
 	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT_PACKAGES) > /dev/null
 	$(BENCH) list -test -export ./... > /dev/null
 
+# The memory floods need both cores, so they run alone.
 .PHONY: go-race
 go-race: build object-servers earlier-build
-	@status=0; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
+	@status=0; echo ./server/test/security/tenants | $(RACE_TEST) -run TestMemoryStaysBounded || status=1; \
+	export GOFLAGS="$$GOFLAGS -skip=TestMemoryStaysBounded"; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	exit $$status

@@ -78,8 +78,8 @@ func tempDirs(t *testing.T, n int) (dirs []string) {
 	return dirs
 }
 
+// It is not parallel: under the race detector, other tests can delay the election until the acquire fails.
 func TestOneNodeChangesAddress(t *testing.T) {
-	t.Parallel()
 	dirs := tempDirs(t, 3)
 	nodes := startInDirs(t, dirs, nil)
 	waitForVoters(t, nodes...)
