@@ -209,10 +209,11 @@ func earlierDeadline(a, b int64) int64 {
 // checkLocked returns the exported loss if the hold is lost. It reads the clock, so it detects expiry
 // even if no timer has fired yet (HF-11.2).
 func (h *hold) checkLocked() error {
+	now := h.s.clock.Now()
 	for _, parent := range h.inheritedFrom {
-		parent.expireLocked()
+		parent.expireLocked(now)
 	}
-	h.expireLocked()
+	h.expireLocked(now)
 	if h.lost != nil {
 		return h.lost.exported
 	}
@@ -220,9 +221,8 @@ func (h *hold) checkLocked() error {
 }
 
 // expireLocked marks the hold as lost if its own deadline, or that of the session, has passed.
-func (h *hold) expireLocked() {
+func (h *hold) expireLocked(now time.Duration) {
 	if h.lost == nil && !h.released && h.s.ended == nil {
-		now := h.s.clock.Now()
 		switch {
 		case h.s.validUntilLocked(h.s.deadlineMS) <= now:
 			h.s.expireLocked()
