@@ -10,7 +10,7 @@ replace (
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270108193002-f276de13d1ea
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270109115256-b4b2e616f6d0
 	github.com/jonboulle/clockwork v0.5.0
 )
 
@@ -19,7 +19,7 @@ require (
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270108193002-f276de13d1ea // indirect
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270109115256-b4b2e616f6d0 // indirect
 	github.com/robfig/cron/v3 v3.0.1 // indirect
 	github.com/sony/gobreaker/v2 v2.4.0 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.2 // indirect
