@@ -99,11 +99,14 @@ precompile-tests:
 	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT_PACKAGES) > /dev/null
 	$(BENCH) list -test -export ./... > /dev/null
 
-# The memory floods need both cores, so they run alone.
+# Under the race detector, these packages need two cores, so they run one at a time.
+BUSY_PACKAGES := ./server/test/security/tenants ./sdk-go/integration
+
 .PHONY: go-race
+go-race: SEPARATE_PACKAGES := ($(SEPARATE_PACKAGES)$(subst $() ,,$(BUSY_PACKAGES:./%=|%)))
 go-race: build object-servers earlier-build
-	@status=0; echo ./server/test/security/tenants | $(RACE_TEST) -run TestMemoryStaysBounded || status=1; \
-	export GOFLAGS="$$GOFLAGS -skip=TestMemoryStaysBounded"; $(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
+	@status=0; echo $(BUSY_PACKAGES) | $(RACE_TEST) -p 1 || status=1; \
+	$(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
 	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \
 	exit $$status
