@@ -68,6 +68,13 @@ class AbandonmentTest {
     eventually(count + " requests are queued", () -> client.getLock(name).waitersTotal() == count);
   }
 
+  /** Waits for a grant without receiving its handle. */
+  private static void awaitUnread(CompletableFuture<Handle> acquiring) {
+    eventually("the acquire ends", acquiring::isDone);
+    assertFalse(acquiring.isCompletedExceptionally(), acquiring::toString);
+  }
+
+  /** Returns the warning for a lock that is already granted. The repeated collections would starve an acquire. */
   private String collect(String lockName) {
     String prefix = "the handle of " + lockName + ",";
     eventually(lockName + " is collected", () -> {
@@ -102,7 +109,7 @@ class AbandonmentTest {
 
   @Test
   void futureThatNothingHasReadIsReleasedWhenCollected() {
-    lock.acquireAsync();
+    awaitUnread(lock.acquireAsync());
     String warning = collect(name);
     assertTrue(warning.contains("futureThatNothingHasRead") && warning.contains("released now"), warning);
     eventually("the lock is released", () -> !isHeld(name));
