@@ -141,6 +141,7 @@ cases:
   - name: idle session stays at its node
     clauses: [HF-11.7]
     nodes: 3
+    alone: true # a renewal that takes 500 ms (TTL/6) has failed, and the session then rightly moves
     steps:
       - A: open ttl=3s nodes=followers,leader
       - A: acquire orders/1 -> granted

@@ -40,6 +40,7 @@ type Case struct {
 	DisruptsDrivers bool     // needs dedicated driver processes
 	Heavy           bool     // makes many calls, so it runs with reduced parallelism
 	RealTime        bool     // has a limit that the time scale does not extend, such as a TTL
+	Alone           bool     // runs while no other case does
 	Allow           []string // intended invariant violations: lost-handles, leaked-sessions
 	Actors          []string
 	Steps           []*Step
@@ -93,6 +94,7 @@ type yamlCase struct {
 	Flavor  string    `yaml:"flavor"`
 	Secure  bool      `yaml:"secure"`
 	Sharded bool      `yaml:"sharded"`
+	Alone   bool      `yaml:"alone"`
 	Allow   []string  `yaml:"allow"`
 	Steps   yaml.Node `yaml:"steps"`
 }
@@ -153,7 +155,7 @@ var clause = regexp.MustCompile(`^HF-\d+\.\d+[a-z]?$`)
 
 func compile(name, area string, y yamlCase) (*Case, error) {
 	c := &Case{File: name, Line: y.Steps.Line, Area: area, Name: y.Name, Clauses: y.Clauses, Level: y.Level,
-		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow, Secure: y.Secure, Sharded: y.Sharded}
+		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow, Secure: y.Secure, Sharded: y.Sharded, Alone: y.Alone}
 	if c.Secure {
 		c.Needs = append(c.Needs, "auth")
 	}
