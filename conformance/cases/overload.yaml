@@ -88,6 +88,7 @@ cases:
 
   - name: acquire outwaits a refused session
     clauses: [HF-11.18]
+    alone: true # a retry that is in flight at the second call timeout leaves an empty session behind
     steps:
       - A: open call-timeout=2s
       - A: read lock orders/1 -> no holder
@@ -128,6 +129,7 @@ cases:
   - name: busy node is not suspected
     clauses: [HF-11.18]
     nodes: 3
+    alone: true # a slow second acquire rightly causes a poll, before the client learns of the pause
     steps:
       - A: open ttl=2m nodes=leader,followers
       - A: acquire orders/1 -> granted $a
