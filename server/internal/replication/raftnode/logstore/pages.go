@@ -132,6 +132,8 @@ func (c pageChecker) check(id uint64, low, high []byte, buf *[]byte) error {
 			err = c.check(e.child, e.key, next, &childBuf)
 		case e.child != 0:
 			err = c.check(e.child, nil, nil, &childBuf)
+		case e.bucket && !c.linksOnly && !isInlinePage(e.value[bucketHeaderSize:]):
+			err = datadir.Corruptionf("database page %d has a malformed inline bucket", id)
 		}
 		if err != nil {
 			return err
@@ -140,11 +142,29 @@ func (c pageChecker) check(id uint64, low, high []byte, buf *[]byte) error {
 	return nil
 }
 
+// isInlinePage reports whether page is valid as the only page of a small bucket: a leaf without
+// buckets, which its keys and values fill without a gap.
+func isInlinePage(page []byte) bool {
+	if len(page) < pageHeaderSize {
+		return false
+	}
+	elements, ok := parseElements(page)
+	end := pageHeaderSize + len(elements)*elementSize
+	for _, e := range elements {
+		if e.branch || e.bucket || e.start != end {
+			return false
+		}
+		end += len(e.key) + len(e.value)
+	}
+	return ok && end == len(page)
+}
+
 // element is one key of a branch or leaf page.
 type element struct {
-	key    []byte
-	branch bool
-	child  uint64 // a branch's child page, a bucket's root page, or 0
+	key, value     []byte
+	start          int // offset of the key in the page
+	branch, bucket bool
+	child          uint64 // a branch's child page, a bucket's root page, or 0
 }
 
 // parseElements decodes a branch or leaf page. ok is false for other kinds of page and for elements
@@ -164,13 +184,14 @@ func parseElements(page []byte) (elements []element, ok bool) {
 		if e.branch {
 			flags, offset, keySize, valueSize, e.child = 0, word(0), word(1), 0, order.Uint64(rest[8:])
 		}
-		bucket := flags&bucketFlag != 0
-		if keySize == 0 || offset+keySize+valueSize > uint64(len(rest)) || bucket && valueSize < bucketHeaderSize {
+		e.bucket = flags&bucketFlag != 0
+		if keySize == 0 || offset+keySize+valueSize > uint64(len(rest)) || e.bucket && valueSize < bucketHeaderSize {
 			return nil, false
 		}
-		e.key = rest[offset : offset+keySize]
-		if bucket {
-			e.child = order.Uint64(rest[offset+keySize:])
+		e.key, e.value = rest[offset:][:keySize], rest[offset+keySize:][:valueSize]
+		e.start = len(page) - len(rest) + int(offset)
+		if e.bucket {
+			e.child = order.Uint64(e.value)
 		}
 	}
 	return elements, true

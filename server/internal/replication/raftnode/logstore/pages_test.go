@@ -99,6 +99,39 @@ func TestCorruptMetaPageDoesNotRollBackDatabase(t *testing.T) {
 	}
 }
 
+// HF-10.1: a small bucket, such as that of the term and vote, has its page inside a value of the root page.
+func TestInlineBucketBitFlipsAreDetected(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	database, err := OpenDatabase(dir, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(database.SetUint64([]byte("term"), 7), database.Set([]byte("vote"), []byte("n2")), database.Close()); err != nil {
+		t.Fatal(err)
+	}
+	path, good := filepath.Join(dir, datadir.DatabaseFile), readFile(t, dir, datadir.DatabaseFile)
+	root, _, _ := rootPages(t, path)
+	page := root + bytes.Index(good[root:], []byte("conf")) + len("conf") + bucketHeaderSize
+	first, second := page+pageHeaderSize, page+pageHeaderSize+elementSize
+	for what, field := range map[string]struct{ offset, bits int }{
+		"kind and count": {page + 8, 32},
+		"first flag":     {first, 1}, "first offset and sizes": {first + 4, 96},
+		"second flag": {second, 1}, "second offset and sizes": {second + 4, 96},
+	} {
+		for bit := range field.bits {
+			bad := bytes.Clone(good)
+			bad[field.offset+bit/8] ^= 1 << (bit % 8)
+			if err := os.WriteFile(path, bad, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := checkPages(path, false); !datadir.IsCorruption(err) {
+				t.Errorf("bit %d of the %s: got %v, want a corruption error", bit, what, err)
+			}
+		}
+	}
+}
+
 // A torn write can zero a child pointer. bbolt would follow it, like any cycle, until memory runs out.
 func TestReadOnlyOpenRejectsCycles(t *testing.T) {
 	t.Parallel()
