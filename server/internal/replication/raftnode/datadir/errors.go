@@ -59,6 +59,10 @@ func (e *StartError) Unwrap() error { return e.Err }
 
 const rejoinHint = "move the data directory aside, and rejoin with an empty one"
 
+// lostDataHint also covers a node that has no cluster to rejoin. A new cluster would grant the locks that are still held.
+const lostDataHint = "if the other nodes have a quorum, " + rejoinHint +
+	"; otherwise do not start a new cluster, but run holdfast backup restore, holdfast standby promote or holdfast cluster recover"
+
 // Hint returns advice for the operator.
 func (e *StartError) Hint() string {
 	switch e.Failure {
@@ -69,7 +73,7 @@ func (e *StartError) Hint() string {
 	case WrongNode:
 		return "use this node's own data directory, and never mix files from different nodes"
 	case Corrupt:
-		return rejoinHint
+		return lostDataHint + "; see docs/guides/disaster-recovery.md"
 	case Removed:
 		return "start with --rejoin, or " + rejoinHint
 	case ForeignFiles:
@@ -79,7 +83,7 @@ func (e *StartError) Hint() string {
 	case KeyUnavailable:
 		return "check --encryption-key and, for a KMS key, the credentials and the network; no data was changed"
 	case KeysetMissing:
-		return "restore this node's latest " + KeysetFile + ", or " + rejoinHint
+		return "restore this node's latest " + KeysetFile + ", or, " + lostDataHint
 	case NotEncrypted:
 		return "existing data is not converted: start without --encryption-key, or replace this node as described in docs/guides/audit.md"
 	case Superseded:
@@ -88,8 +92,7 @@ func (e *StartError) Hint() string {
 		return "to return this node to that cluster, move the data directory aside, and start it with an empty one and --join; " +
 			"for other cases, see \"If the cluster is still running\" in docs/guides/disaster-recovery.md"
 	case RolledBack:
-		return "if the other nodes have a quorum, " + rejoinHint + "; otherwise run holdfast backup restore, holdfast standby promote or holdfast cluster recover; " +
-			"see \"A disk was reverted\" in docs/guides/disaster-recovery.md"
+		return lostDataHint + "; see \"A disk was reverted\" in docs/guides/disaster-recovery.md"
 	case Unused:
 		return "if the cluster has run since then, " + rejoinHint + "; otherwise repeat the restore or recovery, and start the node within an hour"
 	case NotEmpty:
