@@ -23,7 +23,7 @@ import (
 )
 
 // launchWithCertificates starts a cluster in which each node has the certificate that is named in its position. It
-// returns once all nodes know all keys.
+// returns once all nodes know all keys. Under the race detector this needs a whole core, so callers are not parallel.
 func launchWithCertificates(t *testing.T, certificates ...string) []*testNode {
 	t.Helper()
 	ca, dirs, nodes := pkitest.NewCA(t), map[string]string{}, newTestNodes(t, len(certificates))
@@ -98,7 +98,6 @@ func isRefusedAsRevoked(t *testing.T, from *peerport.Port, to *testNode) bool {
 
 // HF-13.9: the member is down when a later leader removes it, and one node is alone when it restarts.
 func TestRemovalRevokesCertificate(t *testing.T) {
-	t.Parallel()
 	nodes := launchWithCertificates(t, "a", "b", "c")
 	stranger := portWithCertificateOf(t, nodes[2], nodes[0].server.Load().port.ClusterID())
 	transferTo(t, nodes, nodes[0])
@@ -137,7 +136,6 @@ func TestRemovalRevokesCertificate(t *testing.T) {
 
 // HF-13.9
 func TestRemovalKeepsSharedCertificate(t *testing.T) {
-	t.Parallel()
 	nodes := launchWithCertificates(t, "a", "shared", "shared")
 	transferTo(t, nodes, nodes[0])
 	nodes[2].kill()
@@ -169,7 +167,6 @@ func (j slowJoiner) Describe(context.Context, *peerv1.DescribeRequest) (*peerv1.
 
 // HF-13.9: the revocation takes effect after the leader has connected to the joining node.
 func TestNodeRevokedWhileJoiningIsRefused(t *testing.T) {
-	t.Parallel()
 	nodes := launchWithCertificates(t, "a", "b", "c")
 	transferTo(t, nodes, nodes[0])
 	leader := nodes[0].server.Load()
@@ -196,7 +193,6 @@ func TestNodeRevokedWhileJoiningIsRefused(t *testing.T) {
 
 // HF-13.9: a node that was down during the readmission follows the readmitted node.
 func TestReadmittedNodeJoinsAndLeads(t *testing.T) {
-	t.Parallel()
 	nodes := launchWithCertificates(t, "a", "b", "c", "d")
 	late, readmitted := nodes[0], nodes[3]
 	readmitted.kill()
