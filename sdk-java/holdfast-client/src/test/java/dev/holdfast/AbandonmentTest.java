@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import static dev.holdfast.Garbage.collectUntil;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
@@ -74,13 +75,10 @@ class AbandonmentTest {
     assertFalse(acquiring.isCompletedExceptionally(), acquiring::toString);
   }
 
-  /** Returns the warning for a lock that is already granted. The repeated collections would starve an acquire. */
+  /** Returns the warning for a lock that is already granted. */
   private String collect(String lockName) {
     String prefix = "the handle of " + lockName + ",";
-    eventually(lockName + " is collected", () -> {
-      System.gc();
-      return logged.stream().anyMatch(message -> message.startsWith(prefix));
-    });
+    collectUntil(lockName + " is collected", () -> logged.stream().anyMatch(message -> message.startsWith(prefix)));
     return logged.stream().filter(message -> message.startsWith(prefix)).findAny().orElseThrow();
   }
 
@@ -160,7 +158,7 @@ class AbandonmentTest {
       assertThrows(TimeoutException.class, () -> late.get(1, TimeUnit.MILLISECONDS));
       blocker.close();
       assertTrue(collect(name + "/dropped").contains("AbandonmentTest.droppedLocksEnd"));
-      eventually("three locks are released", () ->
+      collectUntil("three locks are released", () ->
           late.isCancelled() && !isHeld(name + "/dropped") && !isHeld(name + "/view") && !isHeld(name + "/late"));
       assertTrue(isHeld(name + "/observed"));
       brief.closeNow();

@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import static dev.holdfast.Garbage.collectUntil;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
@@ -154,10 +155,7 @@ class ScopeTest {
   void runDoesNotRetainReleasedHandles() throws Exception {
     client.run(() -> {
       WeakReference<Owner> released = released(client.lock(name()).acquire());
-      eventually("handle is garbage collected", () -> {
-        System.gc();
-        return released.get() == null;
-      });
+      collectUntil("handle is garbage collected", () -> released.get() == null);
       return null;
     });
   }
@@ -175,20 +173,14 @@ class ScopeTest {
     WeakReference<Owner> released = released(first);
     first = client.lock(name()).acquire();
     second.close();
-    eventually("handle is garbage collected", () -> {
-      System.gc();
-      return released.get() == null;
-    });
+    collectUntil("handle is garbage collected", () -> released.get() == null);
     first.close();
   }
 
   @Test
   void shutdownHookDoesNotRetainClosedClient() {
     WeakReference<?> core = closedCore();
-    eventually("client is garbage collected", () -> {
-      System.gc();
-      return core.get() == null;
-    });
+    collectUntil("client is garbage collected", () -> core.get() == null);
   }
 
   private static WeakReference<?> closedCore() {
