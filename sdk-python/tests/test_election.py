@@ -12,7 +12,9 @@ from holdfast import AsyncClient, Client
 from holdfast._api import election as election_module
 from holdfast._api.reads import EndOfStream
 from holdfast._errors import Reason, error
+from holdfast._gen.holdfast.v1.session_pb import EventsResponse
 from holdfast._runtime.engine import BlockingWait, run_blocking
+from holdfast._session.batch import Batcher
 from holdfast._session.outcome import OutcomeHandler
 
 
@@ -110,6 +112,37 @@ async def test_resign_overtakes_a_campaign_task(url: str, other: Client, name: s
         with fails_with(Reason.CANCELLED):
             await campaign
         assert other.lock(name).try_acquire() is not None
+
+
+def test_resign_waits_for_the_release_of_a_grant_that_crosses_it(
+    client: Client, other: Client, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """HF-11.38. The client learns of the grant from its cancellation, and the release is slow."""
+    on_outcome, send = OutcomeHandler.on_outcome, Batcher.send
+
+    def ignore_events(self, op, result):
+        if not isinstance(result, EventsResponse):
+            on_outcome(self, op, result)
+
+    def send_late(self, op, direct=False):
+        def late():
+            with self._session.lock:
+                send(self, op)
+
+        threading.Timer(0.2, late).start()
+
+    monkeypatch.setattr(OutcomeHandler, "on_outcome", ignore_events)
+    election = client.election(name)
+    with other.lock(name):
+        waiting = in_thread(lambda: election.campaign("late", min_hold=3600))
+        eventually(lambda: waiters(other, name) == 1)
+    assert election.leader().value == "late"
+    with monkeypatch.context() as slow:
+        slow.setattr(Batcher, "send", send_late)
+        election.resign()
+    assert other.election(name).leader() is None
+    with fails_with(Reason.CANCELLED):
+        waiting()
 
 
 def test_observer_reports_values_and_vacancies(client: Client, other: Client, name: str) -> None:

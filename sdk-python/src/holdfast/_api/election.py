@@ -203,6 +203,8 @@ class _Candidate:
             elif op is not None and op.abandoned and not in_engine():
                 # The cancellation continues in the background if it takes longer.
                 await strategy.wait(op.finished, timeout=SETTLE_TIMEOUT)
+                if op.discard is not None:  # The grant has crossed the cancellation.
+                    await strategy.wait(op.discard.finished, timeout=SETTLE_TIMEOUT)
 
 
 def _validate(value: str) -> None:

@@ -119,10 +119,13 @@ class OutcomeHandler:
             or op.owner is None
             or op.state is None
         ):
-            self._session.batcher.finish(op, error(Reason.CANCELLED, op.label))
+            release = None
             if int(result.ended) == 0:
                 unused = result.grant.depth == 1  # A re-entered grant may have been used.
                 release = release_op(op.owner, result.grant.id, op.label, unused=unused)
+            op.discard = release  # Set first, because finishing wakes those who read it.
+            self._session.batcher.finish(op, error(Reason.CANCELLED, op.label))
+            if release is not None:
                 self._session.batcher.send(release)
             return
         holds, state = self._session.holds, op.state

@@ -107,6 +107,7 @@ class Op:
     parents: tuple[tuple[Hold, int], ...] = ()  # acquire: parents and their tokens at submission
     # acquire: present if its grant was discarded, and set when the caller may retry
     retry_when: Latch | None = None
+    discard: Op | None = None  # acquire: the release of a grant that no handle has received
     previous_mode: Mode = Mode.EXCLUSIVE  # convert: the mode to restore on rollback
     # convert: its entry in Hold.conversions, which the caller removes unless `abandoned`
     ticket: Latch | None = None
