@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -37,7 +35,7 @@ type LogRecord struct {
 // by a snapshot are skipped. key is required if the directory is encrypted.
 func ReadLog(ctx context.Context, dir string, key encryption.KeySource, visit func(LogRecord) error) error {
 	path := filepath.Join(dir, datadir.DatabaseFile)
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	if datadir.IsMissingOrEmpty(path) {
 		return &datadir.StartError{Failure: datadir.Inaccessible, Dir: dir, Problem: "has no log (" + datadir.DatabaseFile + ")"}
 	}
 	cipher, err := datadir.ReadCipher(ctx, dir, key)

@@ -244,17 +244,23 @@ func (d *Dir) readIdentity() error {
 	return nil
 }
 
-// checkLog rejects a directory whose log files have disappeared.
+// checkLog rejects a directory whose log files have disappeared or been emptied.
 func (d *Dir) checkLog() error {
 	if !d.id.Started {
 		return nil
 	}
 	for _, file := range []string{DatabaseFile, WALFile} {
-		if !d.has(file) {
+		if IsMissingOrEmpty(d.file(file)) {
 			return &StartError{Failure: Corrupt, Dir: d.path, Problem: "is missing its log (" + file + ")"}
 		}
 	}
 	return nil
+}
+
+// IsMissingOrEmpty reports whether a log file has no content. bbolt would write a new database into an empty file.
+func IsMissingOrEmpty(path string) bool {
+	info, err := os.Stat(path)
+	return errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0
 }
 
 func (d *Dir) create(ctx context.Context, opts Options) error {

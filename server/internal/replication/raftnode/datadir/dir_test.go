@@ -20,7 +20,7 @@ func TestOpenDetectsBitFlipsInIdentity(t *testing.T) {
 	d, err := Open(path)
 	if err == nil {
 		err = errors.Join(d.Bootstrap(), d.MarkStarted(),
-			os.WriteFile(d.file(DatabaseFile), nil, 0o600), os.WriteFile(d.file(WALFile), nil, 0o600))
+			os.WriteFile(d.file(DatabaseFile), []byte("log"), 0o600), os.WriteFile(d.file(WALFile), []byte("log"), 0o600))
 	}
 	if err != nil {
 		t.Fatal(err)

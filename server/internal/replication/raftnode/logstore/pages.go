@@ -3,9 +3,7 @@ package logstore
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"hash/fnv"
-	"io/fs"
 	"os"
 	"slices"
 
@@ -35,7 +33,7 @@ const (
 // With linksOnly, it verifies only that the branch pages form a tree. That is enough for reading: a
 // corrupt leaf causes an error or a recoverable panic, but bbolt follows a cycle until memory runs out.
 func checkPages(path string, linksOnly bool) error {
-	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+	if datadir.IsMissingOrEmpty(path) {
 		return nil // a new database
 	}
 	db, err := bbolt.Open(path, 0, &bbolt.Options{ReadOnly: true, Timeout: boltLockTimeout})
