@@ -49,11 +49,11 @@ type diskHandle struct {
 // without marking the data directory as corrupt.
 var errKilled = fmt.Errorf("process was killed: %w", syscall.ENOSPC)
 
-// open returns a store for a new process. It creates empty placeholder files, because raftnode
+// open returns a store for a new process. It creates placeholder files, because raftnode
 // treats a data directory without log files as corrupt.
 func (d *disk) open(dir string, exited chan struct{}) (wal.Store, error) {
 	for _, file := range []string{datadir.DatabaseFile, datadir.WALFile} {
-		if err := os.WriteFile(filepath.Join(dir, file), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, file), []byte("in memory"), 0o600); err != nil {
 			return nil, err
 		}
 	}
