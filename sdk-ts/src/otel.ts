@@ -16,6 +16,7 @@ import {
   type TracerProvider,
 } from "@opentelemetry/api";
 
+import { real } from "./platform/timers.js";
 import type { HoldSpan, Telemetry, TraceContext } from "./telemetry.js";
 import { formatClaims } from "./types.js";
 import { BOOLEAN, checkOptions, withMethods } from "./validate.js";
@@ -63,7 +64,7 @@ export function openTelemetry(
   });
   return {
     acquire(claims) {
-      const start = performance.now();
+      const start = real.monotonicNow();
       const parent = context.active();
       const name = options.traceLockNames === false ? {} : { "holdfast.lock": formatClaims(claims) };
       const span = tracer.startSpan("holdfast acquire", {
@@ -86,7 +87,7 @@ export function openTelemetry(
           }
           const attributes = { "holdfast.outcome": outcome };
           acquires.add(1, attributes);
-          waits.record((performance.now() - start) / 1000, attributes);
+          waits.record((real.monotonicNow() - start) / 1000, attributes);
           span.end();
         },
       };

@@ -8,7 +8,7 @@ import { PACKAGE } from "./support/server.js";
 
 const SRC = path.join(PACKAGE, "src");
 /** From bottom to top. "shared" is every file directly in src that is not an entry point. */
-const LAYERS = ["gen", "shared", "platform", "transport", "session", "api", "entry"];
+const LAYERS = ["gen", "shared", "platform", "transport", "session", "api", "entry", "scripted"];
 const ENTRY_POINTS = ["index.ts", "web.ts", "web_locks.ts", "public.ts", "fence.ts", "otel.ts", "testing.ts"];
 
 const files = readdirSync(SRC, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".ts"));
@@ -64,6 +64,14 @@ test("session state does not import the session's components", () => {
     localImportsOf(file, "all").filter((name) => name.startsWith("session/"));
   assert.deepEqual(siblings("session/state.ts"), ["session/hold_index.ts", "session/watchers.ts"]);
   assert.deepEqual(siblings("session/hold_index.ts"), []);
+});
+
+test("only the timers module reads the real clock or starts a real timer", () => {
+  const REAL_TIME = /(?<!real\.)\bset(Timeout|Interval)\(|\b(Date|performance)\.now\b|new Date\(\)|\bhrtime\b|AbortSignal\.timeout|node:timers/;
+  for (const file of files.filter((name) => name !== "platform/timers.ts")) {
+    const code = readFileSync(path.join(SRC, file), "utf8").replace(/\/\*.*?\*\//gs, "");
+    assert.equal(REAL_TIME.exec(code)?.[0], undefined, `${file} must use platform/timers.ts`);
+  }
 });
 
 test("the web entry point loads no Node module", () => {

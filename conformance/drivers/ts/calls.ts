@@ -1,15 +1,15 @@
 /** Translates the conformance runner's commands into SDK calls. */
 import { AsyncResource } from "node:async_hooks";
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
+import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 
 import type { DescMessage, Message, MessageInitShape } from "@bufbuild/protobuf";
 import * as node from "@holdfast/client";
 import { Guard, StaleError } from "@holdfast/client/fence";
-import * as web from "@holdfast/client/web";
+import type * as web from "@holdfast/client/web";
 
+import { environment } from "./environment.js";
 import { CLIENT_EXTRAS } from "./extras.js";
 import {
   type Acquire,
@@ -19,6 +19,7 @@ import {
   type EventSchema,
   type HandleSchema,
   type Open,
+  type ReportSchema,
   type ResultSchema,
   WatchKind,
 } from "./gen/holdfast/conformance/v1/driver_pb.js";
@@ -27,6 +28,7 @@ import { work, WorkFailure } from "./work.js";
 
 type Init<Schema extends DescMessage> = Exclude<MessageInitShape<Schema>, Message>;
 type Result = Init<typeof ResultSchema>;
+export type Report = NonNullable<Init<typeof ReportSchema>["report"]>;
 type CallResult = Result | undefined | Promise<Result | undefined>;
 type Action = Exclude<Command["action"], { case: undefined }>;
 type Call<Value> = (value: Value, job: Job) => CallResult;
@@ -51,7 +53,9 @@ const pools = new Map<string, node.Pool<string>>();
 /** The election objects of the Work commands that lead, by command ID. */
 const elections = new Map<bigint, node.Election>();
 const jobs = new Map<bigint, Job>();
-const guard = new Guard();
+/** The completion of each task's last command. Commands of the same task run sequentially. */
+const taskQueues = new Map<string, Promise<void>>();
+let guard = new Guard();
 let unhandled = 0;
 for (const kind of ["unhandledRejection", "uncaughtException"]) {
   process.on(kind, (e: unknown) => {
@@ -61,7 +65,7 @@ for (const kind of ["unhandledRejection", "uncaughtException"]) {
 }
 
 /** A queued or running command. It is registered on creation so that it can be cancelled before it starts. */
-export class Job {
+class Job {
   readonly controller = new AbortController();
   proceed: (fail: boolean) => void = () => undefined;
   /** Resolves to `Proceed.fail`. */
@@ -76,8 +80,35 @@ export class Job {
   }
 }
 
+/** Starts a command, or queues it behind those of its task. Its result and events go to `report`. */
+export function dispatch(command: Command, report: (report: Report) => void): void {
+  const { id, line } = command;
+  const job = new Job(id, line, (event) => report({ case: "event", value: event }));
+  const run = async (): Promise<void> => {
+    const result = await execute(command, job);
+    report({ case: "result", value: { ...result, command: id } });
+  };
+  if (line === "") void run();
+  else taskQueues.set(line, (taskQueues.get(line) ?? Promise.resolve()).then(run));
+}
+
+/** Forgets the objects of all earlier commands, without closing them. */
+export function reset(): void {
+  for (const map of [clients, handles, handlesByTask, declarations, pools, elections, jobs, taskQueues]) map.clear();
+  guard = new Guard();
+}
+
+/** Forgets a handle and returns it. */
+export function drop(name: string): node.Handle {
+  const held = handles.get(name);
+  if (held === undefined) throw new Error(`no handle ${name}`);
+  handles.delete(name);
+  for (const [line, list] of handlesByTask) handlesByTask.set(line, list.filter((other) => other !== held));
+  return held.handle;
+}
+
 /** Executes a command. If the command names a handle, the result includes that handle's current state. */
-export async function execute({ action }: Command, job: Job): Promise<Result> {
+async function execute({ action }: Command, job: Job): Promise<Result> {
   if (action.case === undefined) return { reason: UNSUPPORTED };
   const name = "handle" in action.value ? action.value.handle : "";
   if (name !== "" && action.case !== "acquire" && !handles.has(name)) {
@@ -101,11 +132,12 @@ const calls: { [A in Action as A["case"]]: Call<A["value"]> } = {
     const { endpoints, namespace, authority, identity } = request;
     const metadata = request.metadata === "" ? undefined : request.metadata;
     // Browsers do not accept a custom CA, cannot read files, and resolve names themselves.
-    const nodeOnly = authority || request.caFile || request.authTokenFile || endpoints.some((url) => url.includes(".test:"));
+    const resolves = environment.resolvesNames && endpoints.some((url) => url.includes(".test:"));
+    const nodeOnly = authority || request.caFile || request.authTokenFile || resolves;
     if (nodeOnly && request.flavor === "web") return { reason: "UNSUPPORTED" };
     const tls = authority === "" ? {} : { tls: { ca: authority, cert: identity, key: identity } };
     const options = definedFields(request, "ttlMs", "callTimeoutMs", "safetyMarginMs", "followLeader", "trustedHosts");
-    const { createClient } = request.flavor === "web" ? web : node;
+    const createClient = request.flavor === "web" ? environment.createWebClient : environment.createNodeClient;
     clients.set(request.client, {
       client: createClient({ endpoints, namespace, metadata, ...options, ...tls, ...credentialOptions(request) }),
       open: request,
@@ -221,7 +253,7 @@ async function acquire(a: Acquire, job: Job): Promise<Result | undefined> {
     ...(a.metadata === "" || a.campaign ? {} : { metadata: a.metadata }),
     signal: job.controller.signal,
   };
-  if (a.deadlineMs !== undefined) setTimeout(() => job.controller.abort(), a.deadlineMs);
+  if (a.deadlineMs !== undefined) void environment.sleep(a.deadlineMs).then(() => job.controller.abort());
   const election = a.campaign ? client.election(a.claims[0]!.name) : undefined;
   const acquireHandle = async (): Promise<node.Handle | undefined> => {
     if (election !== undefined) return await election.campaign(a.metadata, options);
@@ -280,7 +312,7 @@ function forwardEvents(name: string, handle: node.Handle, { push }: Job): void {
   const { signal } = handle;
   signal.addEventListener("abort", () => {
     const reason: unknown = signal.reason;
-    if (!(reason instanceof node.LostError)) return;
+    if (!(reason instanceof node.LostError) || !handles.has(name)) return;
     push({ kind: EventKind.ENDED, handle: name, lost: reason.lostReason });
   });
 }
@@ -324,8 +356,8 @@ function handleState(handle: node.Handle): Init<typeof HandleSchema> {
 function credentialOptions(open: Open): Partial<node.NodeClientOptions> {
   const { authToken, authTokenFile, authCallbackFile, caFile, certFile, keyFile } = open;
   const callback = async (): Promise<node.AuthToken> => {
-    const [token = "", expiryMs] = (await readFile(authCallbackFile, "utf8")).split(" ");
-    if (token === "hang") await sleep(60_000);
+    const [token = "", expiryMs] = readFileSync(authCallbackFile, "utf8").split(" ");
+    if (token === "hang") await environment.sleep(60_000);
     return { token, expiresAt: expiryMs === "0" ? undefined : new Date(Number(expiryMs)) };
   };
   return {

@@ -1,10 +1,10 @@
 /** The `Work` command: a partition group, `lead` or `under`, all with the same function. See conformance/PROTOCOL.md. */
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 
 import * as node from "@holdfast/client";
 import type * as web from "@holdfast/client/web";
 
+import { environment } from "./environment.js";
 import { type Work, WorkKind } from "./gen/holdfast/conformance/v1/driver_pb.js";
 import { type Row, row } from "./rows.js";
 
@@ -25,10 +25,10 @@ export async function work(w: Work, { client, election, signal, proceeded, emit 
     const { token } = grant;
     const aborted = once(grant.signal, "abort").then(() => undefined);
     const inner = w.reenter === "" ? "" : await reenter(client, w.reenter, grant);
-    emit(row({ what: "started", partition, token, time_ms: Date.now(), inner }));
+    emit(row({ what: "started", partition, token, time_ms: environment.wallNow(), inner }));
     const fail = await Promise.race([proceeded, aborted]);
-    if (fail === undefined) await sleep(w.lingerMs);
-    emit(row({ what: "stopped", partition, token, time_ms: Date.now() }));
+    if (fail === undefined) await environment.sleep(w.lingerMs);
+    emit(row({ what: "stopped", partition, token, time_ms: environment.wallNow() }));
     if (fail) throw new WorkFailure("the runner made the function fail");
     if (fail === undefined && w.kind !== WorkKind.UNDER) grant.signal.throwIfAborted();
   };

@@ -13,7 +13,9 @@ const WEAKEN_AFTER_MS = 1000;
 
 /** The client's only reference to a handle, through which its hold notifies it. */
 export class HandleRef implements HoldWatcher {
-  #target: HoldWatcher | WeakRef<HoldWatcher>;
+  /** Set while `AbandonedHandles` watches the handle. */
+  onCollected: ((ref: HandleRef) => void) | undefined;
+  #target: HoldWatcher | WeakRef<HoldWatcher> | undefined;
   #pinned = false;
 
   /** `target` must be reachable exactly as long as the handle is. */
@@ -44,6 +46,12 @@ export class HandleRef implements HoldWatcher {
     return watcher;
   }
 
+  /** Reports that the handle was garbage collected. The runtime calls this, and so may a test. */
+  collected(): void {
+    this.#target = undefined;
+    this.onCollected?.(this);
+  }
+
   lost(): void {
     this.client.forget(this);
     this.#watcher?.lost();
@@ -70,16 +78,23 @@ export interface Origin {
   readonly lockDelayMs: number;
 }
 
+/** An `Origin` without its error, which refers to the receivers on its stack, and so perhaps to the handle. */
 interface Watched {
-  readonly ref: HandleRef;
   readonly stack: string;
   readonly lockDelayMs: number;
+}
+
+function withoutError({ site, lockDelayMs }: Origin): Watched {
+  return { stack: site?.stack?.replace(/^Error\n/, "") ?? "    (unknown for a reused cached lock)", lockDelayMs };
 }
 
 /** Watches the handles that were acquired outside a block. */
 export class AbandonedHandles {
   readonly #recent = new Map<HandleRef, Origin>();
-  readonly #registry = new FinalizationRegistry<Watched>((watched) => this.#expire(watched));
+  readonly #older = new Map<HandleRef, Watched>();
+  readonly #registry = new FinalizationRegistry<HandleRef>((ref) => ref.collected());
+  readonly #onCollected = (ref: HandleRef): void =>
+    this.#expire(ref, this.#older.get(ref) ?? withoutError(this.#recent.get(ref)!));
   #timer: Timer | undefined;
 
   constructor(
@@ -88,26 +103,28 @@ export class AbandonedHandles {
   ) {}
 
   watch(ref: HandleRef, origin: Origin): void {
+    ref.onCollected = this.#onCollected;
     this.#recent.set(ref, origin);
     this.#timer ??= startTimer(() => this.#weakenRecent(), WEAKEN_AFTER_MS);
   }
 
   forget(ref: HandleRef): void {
-    if (!this.#recent.delete(ref)) this.#registry.unregister(ref);
+    ref.onCollected = undefined;
+    this.#recent.delete(ref);
+    if (this.#older.delete(ref)) this.#registry.unregister(ref);
   }
 
   #weakenRecent(): void {
     this.#timer = undefined;
-    for (const [ref, { site, lockDelayMs }] of this.#recent) {
+    for (const [ref, origin] of this.#recent) {
+      this.#older.set(ref, withoutError(origin));
       const target = ref.weaken();
-      // An error refers to the receivers on its stack, which may refer to the handle.
-      const stack = site?.stack?.replace(/^Error\n/, "") ?? "    (unknown for a reused cached lock)";
-      if (target !== undefined) this.#registry.register(target, { ref, stack, lockDelayMs }, ref);
+      if (target !== undefined) this.#registry.register(target, ref, ref);
     }
     this.#recent.clear();
   }
 
-  #expire({ ref, stack, lockDelayMs }: Watched): void {
+  #expire(ref: HandleRef, { stack, lockDelayMs }: Watched): void {
     const { hold } = ref;
     const { session } = hold;
     const delayMs = session.validUntil() - session.context.platform.clock() + lockDelayMs;

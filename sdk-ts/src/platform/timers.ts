@@ -25,7 +25,7 @@ function unmockedNow(original: typeof performance): () => number {
 
 /**
  * The real timers and clocks, captured when the SDK is loaded. A test that mocks them must neither stop the client's
- * batches and renewals, nor expire its locks.
+ * batches and renewals, nor expire its locks. The SDK has no other access to time, so `VirtualTime` replaces them here.
  */
 export const real = {
   setTimeout: unmocked("setTimeout").bind(globalThis),

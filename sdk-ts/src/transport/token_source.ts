@@ -56,7 +56,7 @@ class CallbackToken implements TokenSource {
   }
 
   refresh(closed: AbortSignal, rejected?: string): Promise<void> | undefined {
-    const now = Date.now();
+    const now = real.wallNow();
     const usable = this.#token !== rejected && now < this.#expiresAt;
     if (this.#pending === undefined && (!usable || now >= this.#refreshAt)) {
       this.#pending = this.#fetch(closed);
@@ -75,7 +75,7 @@ class CallbackToken implements TokenSource {
       if (typeof result === "string") this.#store(result, undefined);
       else this.#store(result.token, result.expiresAt);
     } catch (cause) {
-      this.#refreshAt = Date.now() + FAILURE_REFRESH_AFTER_MS;
+      this.#refreshAt = real.wallNow() + FAILURE_REFRESH_AFTER_MS;
       const detail = deadline.timedOut ? "timed out" : String(cause);
       throw new HoldfastError("UNAUTHENTICATED", `the token callback failed: ${detail}`, { cause });
     } finally {
@@ -85,7 +85,7 @@ class CallbackToken implements TokenSource {
   }
 
   #store(token: string, expiresAt: Date | undefined): void {
-    const now = Date.now();
+    const now = real.wallNow();
     const lifetime = Math.max(MIN_TOKEN_LIFETIME_MS, (expiresAt?.getTime() ?? Infinity) - now);
     if (Number.isNaN(lifetime)) throw invalidArgument("expiresAt", "invalid date");
     this.#token = parseToken("token", token);
