@@ -1,6 +1,6 @@
 # Run `make help` for the main targets. More specific targets are in tools/make.
 #
-# Requires Go 1.27, Python 3.14, JDK 25, Maven 3.10 and Node 26, or later versions. All other
+# Requires Go 1.27, Python 3.15, JDK 25, Maven 3.10 and Node 26, or later versions. All other
 # build dependencies are pinned and downloaded on first use, without root access.
 
 SHELL := /bin/bash
