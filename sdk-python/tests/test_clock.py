@@ -1,12 +1,12 @@
 """The clocks for local deadlines."""
 
-from holdfast._runtime.clock import SUSPEND_JUMP, SuspendDetectingClock, system_clock
+from holdfast._runtime.clock import SUSPEND_JUMP, SuspendDetectingClock, boottime_ns
 
 S = 10**9
 
 
 def test_system_clock_is_monotonic() -> None:
-    assert 0 < system_clock() <= system_clock()
+    assert 0 < boottime_ns() <= boottime_ns()
 
 
 def test_fallback_clock_jumps_after_suspend() -> None:

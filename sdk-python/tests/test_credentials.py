@@ -108,7 +108,7 @@ async def test_callback_is_refreshed_ahead_of_expiry(monkeypatch: pytest.MonkeyP
     now, tokens = time.time(), iter(["first", "second"])
     source = token_sources.CallbackToken(lambda: (next(tokens), now + 100))
     await source.ensure(20, "")
-    monkeypatch.setattr(time, "time", lambda: now + 75)
+    monkeypatch.setattr("holdfast._runtime.clock.wall", lambda: now + 75)
     await source.ensure(0, "")
     assert source.token == "first"
     assert source._pending is not None

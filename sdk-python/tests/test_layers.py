@@ -1,6 +1,7 @@
 """Imports, including type-only ones, must follow the layers in DESIGN.md and form no cycle."""
 
 import ast
+import re
 from graphlib import TopologicalSorter
 from importlib.util import resolve_name
 from pathlib import Path
@@ -66,3 +67,13 @@ def test_session_state_does_not_import_session_logic() -> None:
     for module, expected in leaves.items():
         names = imports(PACKAGE / "_session" / f"{module}.py")
         assert {name[1] for name in names if name[0] == "_session"} == expected
+
+
+def test_only_the_clock_module_reads_real_time() -> None:
+    """A simulation replaces the clocks of that module, which a name imported from it would bypass."""
+    real_time = re.compile(
+        r"^\s*(import time\b|from time |from \S*\.clock import (?!Clock$))|\.(now|utcnow|today)\(",
+        re.MULTILINE,
+    )
+    readers = [p.name for p in PACKAGE.rglob("*.py") if real_time.search(p.read_text("utf-8"))]
+    assert readers == ["clock.py"]

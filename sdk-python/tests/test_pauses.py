@@ -7,7 +7,7 @@ import pytest
 
 from conftest import eventually, fails_with, in_thread, local_waiters, waiters
 from holdfast import Client, Reason
-from holdfast._runtime.clock import system_clock
+from holdfast._runtime.clock import boottime_ns
 from holdfast._session.events import EventListener
 from holdfast._session.session import Session
 
@@ -16,7 +16,7 @@ class Clock:
     skipped = 0
 
     def __call__(self) -> int:
-        return system_clock() + self.skipped
+        return boottime_ns() + self.skipped
 
 
 @pytest.fixture
@@ -29,7 +29,8 @@ def frozen(url: str, clock: Clock, monkeypatch: pytest.MonkeyPatch) -> Iterator[
     """A client whose background tasks have not run since it was thawed."""
     monkeypatch.setattr(Session, "check_deadlines", lambda _: None)
     monkeypatch.setattr(EventListener, "run", lambda _: asyncio.sleep(3600))
-    client = Client(url, ttl=600, clock=clock)
+    monkeypatch.setattr("holdfast._runtime.clock.boottime_ns", clock)
+    client = Client(url, ttl=600)
     yield client
     client.close(release=True)
 

@@ -8,6 +8,7 @@ import functools
 import logging
 import sys
 import weakref
+from collections.abc import Callable
 from types import FrameType
 
 from .._protoconv import duration_from_proto
@@ -17,6 +18,9 @@ from .telemetry import Telemetry
 
 WARNING_DELAY = 1.0  # seconds; a program that is ending drops its handles before it releases them
 _INTERNAL = (f"{__name__.partition('.')[0]}.", "contextlib")
+
+# Calls back when an object is collected, if the result is still referenced then. Tests replace it.
+on_collect: Callable[[object, Callable[[object], None]], object] = weakref.ref
 
 
 def call_site() -> str:
@@ -39,7 +43,7 @@ def watch(
     The release drops the weak reference, so that no code runs when a released handle is collected.
     A finalizer would swallow a `KeyboardInterrupt` that arrives during it.
     """
-    state.handle = weakref.ref(handle, functools.partial(_collected, state, site, log, telemetry))
+    state.handle = on_collect(handle, functools.partial(_collected, state, site, log, telemetry))
 
 
 def _collected(

@@ -2,7 +2,6 @@
 
 import math
 import threading
-import time
 from dataclasses import replace
 
 from .._errors import (
@@ -21,6 +20,7 @@ from .._errors import (
 )
 from .._names import reject_default_text
 from .._protoconv import lost_reason_from_name
+from .._runtime import clock
 from .._runtime.engine import BlockingWait, Latch, WaitStrategy
 from .._session.borrowed import BorrowedHold
 from .._session.cache import Step
@@ -108,16 +108,16 @@ async def _acquire_across_sessions(
 
     If the namespace moves, continue at the new home, however long that takes (HF-11.31).
     """
-    deadline = float("inf") if opts.limit is None else time.monotonic() + opts.limit
+    deadline = float("inf") if opts.limit is None else clock.monotonic() + opts.limit
     moved = reopened = False
     while True:
         try:
             if (moved or reopened) and opts.limit:
                 await core.session(strategy, opts.latch, deadline)  # It counts as waiting.
-                opts = replace(opts, wait=max(deadline - time.monotonic(), MIN_WAIT))
+                opts = replace(opts, wait=max(deadline - clock.monotonic(), MIN_WAIT))
             return await _acquire(core, strategy, claims, opts, state, owner)
         except HoldfastError as e:
-            waiting = moved and isinstance(e, UnavailableError) and time.monotonic() < deadline
+            waiting = moved and isinstance(e, UnavailableError) and clock.monotonic() < deadline
             if ended_by_move(e) or waiting:
                 moved = True
             elif not reopened and _found_idle_session_ended(state, e):
@@ -164,7 +164,7 @@ async def _acquire(
     _admit(core, owner, owner_state)
     # A try-acquire waits out a pause for up to the call timeout (HF-11.18).
     limit = math.inf if opts.limit is None else opts.limit or core.config.call_timeout
-    deadline = time.monotonic() + limit
+    deadline = clock.monotonic() + limit
     owner_state = core.owner(owner._identity, await core.session(strategy, opts.latch, deadline))
     assert owner_state is not None
     session = session_of(owner_state)
@@ -183,7 +183,7 @@ async def _acquire(
     if session.transport.throttle.busy():
         await _await_pause(core, strategy, session, label(claims), opts.latch, deadline)
         if opts.limit is not None and opts.limit > 0:
-            opts = replace(opts, wait=max(deadline - time.monotonic(), MIN_WAIT))
+            opts = replace(opts, wait=max(deadline - clock.monotonic(), MIN_WAIT))
     retries, recall, cached = 0, RecallRetry(), step is Step.SEND_CACHED
     while True:
         earlier = [] if cached else _earlier(core, claims, opts)
@@ -288,7 +288,7 @@ async def _await_pause(
     Later extensions are ignored, so that the responses to other calls cannot starve an acquire.
     """
     throttle = session.transport.throttle
-    until, now = throttle.until, time.monotonic()
+    until, now = throttle.until, clock.monotonic()
     if until <= now:
         return
     timeout = max(min(until, deadline) - now, 0)

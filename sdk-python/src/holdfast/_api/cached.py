@@ -1,11 +1,11 @@
 """Which acquires use the session's cache, and how they wait for it (HF-32.8 to HF-32.14)."""
 
 import threading
-import time
 from collections.abc import Iterable
 from dataclasses import replace
 
 from .._errors import InvalidArgumentError, Reason, copy_error, error
+from .._runtime import clock
 from .._runtime.engine import WaitStrategy
 from .._runtime.threads import host_forks_unsafely
 from .._session import inner_uses
@@ -108,7 +108,7 @@ async def use_cache(
     may_wait = opts.limit is None or opts.limit > 0
     # A blocking wait would keep the tasks of the caller's event loop from releasing the lock.
     may_wait = may_wait and not strategy.blocks_loop_of(threading.get_ident())
-    started, waited = time.monotonic(), False
+    started, waited = clock.monotonic(), False
     deadline = started + min(MAX_LOCAL_WAIT, opts.limit or MAX_LOCAL_WAIT)
     while True:
         with session.lock:
@@ -116,16 +116,16 @@ async def use_cache(
                 raise copy_error(session.ended)
             step = Step.SEND_ORDINARY
             if not core.closing.is_set():
-                may_wait = may_wait and time.monotonic() < deadline
+                may_wait = may_wait and clock.monotonic() < deadline
                 step = session.cache.next_step(ticket, state, may_wait=may_wait)
         if step is not Step.WAIT:
             break
         waited = True
-        await strategy.wait(ticket.wakeup, opts.latch, timeout=deadline - time.monotonic())
+        await strategy.wait(ticket.wakeup, opts.latch, timeout=deadline - clock.monotonic())
         if opts.cancel is not None and opts.cancel.cancelled:
             raise error(Reason.CANCELLED, f"{label(claims)}: the wait was cancelled")
     if waited and opts.limit and step is not Step.HIT:
-        opts = replace(opts, wait=max(started + opts.limit - time.monotonic(), MIN_WAIT))
+        opts = replace(opts, wait=max(started + opts.limit - clock.monotonic(), MIN_WAIT))
     return step, opts
 
 

@@ -5,13 +5,13 @@ import contextlib
 import math
 import os
 import sys
-import time
 import warnings
 import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterable
 from typing import Any, NoReturn
 
 from .._errors import InvalidArgumentError, Reason, closed_error, error
+from .._runtime import clock
 from .._runtime.engine import (
     Engine,
     Job,
@@ -134,7 +134,7 @@ class Core:
                 config = self.config
                 seed = Transport(
                     self._bases,
-                    clock=config.clock,
+                    clock=clock.boottime_ns,
                     log=config.logger,
                     follow=config.follow_leader,
                     credentials=self.credentials,
@@ -275,7 +275,7 @@ class Core:
         """Return the live session, opening one if necessary.
 
         Concurrent callers share one attempt, which is cancelled when the last of them stops
-        waiting. `deadline`, in `time.monotonic`, bounds a pause (default: the call timeout).
+        waiting. `deadline`, in `clock.monotonic`, bounds a pause (default: the call timeout).
         """
         self.check_fork()
         await self.check_cluster(strategy, cancel)
@@ -320,11 +320,11 @@ class Core:
 
         That timeout restarts after a pause. A pause fails with RATE_LIMITED at `deadline`.
         """
-        started, call_timeout = time.monotonic(), self.config.call_timeout
+        started, call_timeout = clock.monotonic(), self.config.call_timeout
         if deadline is None:
             deadline = started + call_timeout
         while not attempt.job.done.is_set():
-            now, throttle = time.monotonic(), router.current.throttle
+            now, throttle = clock.monotonic(), router.current.throttle
             if deadline <= now < throttle.until:
                 raise throttle.error("open session")
             timeout = max(started, throttle.until) + call_timeout - now

@@ -4,7 +4,6 @@ import contextlib
 import random
 import re
 import secrets
-import time
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -21,6 +20,7 @@ from .._gen.holdfast.v1 import lock_pb
 from .._gen.holdfast.v1.types_pb import Outcome
 from .._names import reject_default_text
 from .._protoconv import claims_to_proto, duration_to_proto, enum_name, grant_from_proto
+from .._runtime import clock
 from .._runtime.engine import WaitStrategy, with_timeout
 from .._session.outcome import outcome_error, record_blockers
 from .._session.requests import MIN_WAIT, acquire_fields
@@ -96,11 +96,11 @@ async def acquire(
     if opts.metadata == "" and not nonce:
         opts = replace(opts, metadata=client_metadata(core.config.metadata))
     await core.check_cluster(strategy, opts.latch)
-    started, failures = time.monotonic(), 0
+    started, failures = clock.monotonic(), 0
     while True:
         attempt_opts = opts
         if opts.limit is not None and failures > 0:
-            attempt_opts = replace(opts, wait=opts.limit - (time.monotonic() - started))
+            attempt_opts = replace(opts, wait=opts.limit - (clock.monotonic() - started))
             if attempt_opts.wire_wait <= 0:  # The server has not said that the lock is held.
                 raise UnavailableError(
                     f"{label(claims)}: the wait was interrupted, and its limit has passed"
@@ -137,13 +137,13 @@ async def _acquire_once(
         nonce=nonce or secrets.token_hex(16),
         **acquire_fields(opts),
     )
-    started, is_retry = time.monotonic(), False
+    started, is_retry = clock.monotonic(), False
 
     def send(stubs: Stubs) -> Any:
         nonlocal is_retry
         # Backoffs count against the wait limit, unless the nonce must identify the same request.
         if is_retry and opts.limit and not nonce and not rpc.uncertain:
-            rest = opts.limit - (time.monotonic() - started)
+            rest = opts.limit - (clock.monotonic() - started)
             request.wait = duration_to_proto(max(rest, MIN_WAIT))
         is_retry = True
         return stubs.lock.acquire(request)

@@ -13,12 +13,12 @@ import atexit
 import os
 import sys
 import threading
-import time
 from typing import Any
 
 from .._errors import LostReason, Reason, error
+from .._runtime import clock, threads
 from .._runtime.engine import Latch
-from .._runtime.threads import ThreadWaiter, current_thread, others_may_run
+from .._runtime.threads import current_thread, others_may_run
 from .._session.session import Session
 from .._session.state import OpKind
 
@@ -119,9 +119,9 @@ def _close(session: Session, *, alone: bool) -> Latch | None:
 def _wait(latches: list[Latch | None], deadline: float) -> None:
     for latch in latches:
         if latch is not None:
-            waiter = ThreadWaiter()  # does not yield to greenlets
+            waiter = threads.ThreadWaiter()  # does not yield to greenlets
             latch.add(waiter.wake)
-            waiter.wait(deadline - time.monotonic())
+            waiter.wait(deadline - clock.monotonic())
 
 
 def _finalize() -> None:
@@ -140,8 +140,8 @@ def _finalize() -> None:
 
 
 def _release_after_threads() -> None:
-    while threads := _working_threads():
-        threads[0].join()
+    while working := _working_threads():
+        working[0].join()
     _release_all(ended=threading.main_thread())
 
 
@@ -158,6 +158,6 @@ def _release_all(ended: threading.Thread | None = None) -> None:
         _add_finalizer(sessions[0])
         return
     _exiting_thread = current_thread()
-    deadline = time.monotonic() + EXIT_TIMEOUT
+    deadline = clock.monotonic() + EXIT_TIMEOUT
     _wait([_settle(session) for session in sessions], deadline)
     _wait([_close(session, alone=alone) for session in sessions], deadline)

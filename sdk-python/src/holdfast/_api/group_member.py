@@ -8,12 +8,12 @@ task, which acquires the lock, calls the function and releases the lock. It repo
 import functools
 import math
 import random
-import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from .._errors import BusyError, HoldfastError, Reason, has_reason
+from .._runtime import clock
 from .._runtime.engine import Latch
 from .._session.state import HandleState
 from .._transport.retry import retry_delay
@@ -69,7 +69,7 @@ class Member:
         self._failures: list[BaseException] = []
         self._updates: deque[Callable[[], None]] = deque()
         self._posted = Latch()
-        # Only the caller of `run` changes the remaining fields. Times are in `time.monotonic`.
+        # Only the caller of `run` changes the remaining fields. Times are in `clock.monotonic`.
         self._share = Share(random.Random())
         self._attempts: dict[int, _Attempt] = {}
         self._missed_events = True  # whether the changes before the next event are unknown
@@ -107,7 +107,7 @@ class Member:
                 while self._updates:
                     self._updates.popleft()()
                 self._rebalance()
-                now, poll_at = time.monotonic(), self._poll_at if self._share.missing else math.inf
+                now, poll_at = clock.monotonic(), self._poll_at if self._share.missing else math.inf
                 if self._read_members_at <= now:
                     await self._read_members()
                 elif poll_at <= now:
@@ -141,7 +141,7 @@ class Member:
             else:
                 self._share.free.add(partition)
         if changed:
-            now = time.monotonic()
+            now = clock.monotonic()
             self._changed_at = min(self._changed_at, now)
             self._read_members_at = min(now + QUIET_PERIOD, self._changed_at + MAX_CHANGE_DELAY)
 
@@ -151,7 +151,7 @@ class Member:
         try:
             info = await get_lock(self._core, self._strategy, name, cancel=self._leaving._latch)
         except HoldfastError as e:
-            self._read_members_at = time.monotonic() + self._delay_after(e)
+            self._read_members_at = clock.monotonic() + self._delay_after(e)
             return
         members = [
             holder.grant.id
@@ -176,13 +176,13 @@ class Member:
                 if lock.holders_total or lock.waiters_total or lock.tombstones:
                     free.pop(lock.name, None)
         except EndOfStream:
-            self._share.free, self._poll_at = set(free.values()), time.monotonic() + POLL_INTERVAL
+            self._share.free, self._poll_at = set(free.values()), clock.monotonic() + POLL_INTERVAL
         except HoldfastError as e:
             self._pause(self._delay_after(e))
 
     def _pause(self, delay: float) -> None:
         """Forget the free partitions, and delay the listing that finds them again."""
-        self._share.free, self._poll_at = set(), time.monotonic() + delay
+        self._share.free, self._poll_at = set(), clock.monotonic() + delay
 
     def _rebalance(self) -> None:
         stop, acquire = self._share.plan()

@@ -3,13 +3,13 @@
 import contextlib
 import math
 import threading
-import time
 from dataclasses import replace
 from types import TracebackType
 from typing import Any, Literal, Self, Unpack, overload
 from weakref import WeakKeyDictionary
 
 from .._errors import BusyError, DeadlockVictimError, UnavailableError, reached_wait_limit
+from .._runtime import clock
 from .._runtime.engine import BlockingWait, run_blocking
 from .._session.requests import MAX_WAIT
 from .._session.state import HandleState
@@ -282,7 +282,7 @@ class RLock(Lock):
             handle.check()  # The caller must not continue under a new grant without noticing.
         if wait == math.inf:
             return self._acquire(opts)
-        deadline = time.monotonic() + wait
+        deadline = clock.monotonic() + wait
         while True:
             try:
                 return self._acquire(replace(opts, wait=min(wait, MAX_WAIT)))
@@ -292,7 +292,7 @@ class RLock(Lock):
             except UnavailableError as e:
                 if wait <= MAX_WAIT or not reached_wait_limit(e):
                     raise
-            wait = max(0.0, deadline - time.monotonic())
+            wait = max(0.0, deadline - clock.monotonic())
 
     def release(self) -> None:
         """Release the newest handle that the current thread or task has acquired from this object.

@@ -9,7 +9,6 @@ from numbers import Real
 from typing import Any, Protocol
 
 from .._errors import InvalidArgumentError
-from .._runtime.clock import Clock, system_clock
 from .._runtime.engine import BlockingWait, Latch, run_blocking
 from .._session.requests import RequestOptions
 from .._session.state import HandleState
@@ -100,7 +99,6 @@ class Config:
     tracer_provider: Any = None
     meter_provider: Any = None
     trace_lock_names: bool = True
-    clock: Clock = system_clock
     stream_idle_timeout: float = STREAM_IDLE_TIMEOUT
 
 

@@ -1,9 +1,9 @@
 """Repeats a request that only cached grants have blocked, while their holders respond (HF-32.15)."""
 
-import time
 from dataclasses import replace
 
 from .._errors import Reason, error
+from .._runtime import clock
 from .._runtime.engine import WaitStrategy
 from .._session.requests import MIN_WAIT
 from .._session.state import Op
@@ -24,7 +24,7 @@ class RecallRetry:
         """Wait, and return the options of the next attempt. Returns None if the result stands."""
         if opts.limit is None:
             return None
-        now = time.monotonic()
+        now = clock.monotonic()
         self._deadline = self._deadline or now + RECALL_TIMEOUT
         if now >= self._deadline:
             return None

@@ -10,6 +10,7 @@ from typing import Any
 from .._errors import HoldfastError, Reason, error
 from .._gen.holdfast.v1 import session_pb
 from .._protoconv import duration_to_proto
+from .._runtime import clock
 from .._runtime.engine import (
     Engine,
     Job,
@@ -76,7 +77,7 @@ async def open_session(
         engine=engine,
         transport=home,
         lock=lock,
-        clock=config.clock,
+        clock=clock.boottime_ns,
         log=config.logger,
         namespace=config.namespace,
         ttl=config.ttl,

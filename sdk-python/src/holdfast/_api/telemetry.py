@@ -1,10 +1,10 @@
 """OpenTelemetry spans and metrics. They are no-ops without the API package or a provider."""
 
 import functools
-import time
 from typing import TYPE_CHECKING, Any
 
 from .._errors import HoldfastError
+from .._runtime import clock
 from .._runtime.threads import native_lock
 from .._session.tracing import TraceContext
 from .._types import Claim, label
@@ -121,7 +121,7 @@ class Telemetry:
     def released(self, state: HandleState) -> None:
         """Record how long a handle was held, and end its span."""
         if state.span is not None:
-            self._instruments.held.record(time.monotonic() - state.span.since)
+            self._instruments.held.record(clock.monotonic() - state.span.since)
             state.span.end("released")
 
 
@@ -130,7 +130,7 @@ class AcquireSpan:
 
     def __init__(self, telemetry: Telemetry, claims: tuple[Claim, ...], state: HandleState) -> None:
         self._telemetry = telemetry
-        self._start = time.monotonic()
+        self._start = clock.monotonic()
         self._span = telemetry._tracer.start_span(
             "holdfast acquire",
             kind=trace.SpanKind.CLIENT,
@@ -157,7 +157,7 @@ class AcquireSpan:
                 state.span.end(f"lost: {state.hold.lost.lost_reason.value}")
         attributes = {"holdfast.outcome": outcome}
         self._telemetry._instruments.acquires.add(1, attributes)
-        self._telemetry._instruments.wait.record(time.monotonic() - self._start, attributes)
+        self._telemetry._instruments.wait.record(clock.monotonic() - self._start, attributes)
         self._span.end()
 
 
@@ -165,7 +165,7 @@ class HoldSpan:
     """The span from a grant to its release or loss. It is the current span inside a `with` block."""
 
     def __init__(self, telemetry: Telemetry, state: HandleState) -> None:
-        self.since = time.monotonic()
+        self.since = clock.monotonic()
         self._span = telemetry._tracer.start_span("holdfast hold")
         self._span.set_attributes(telemetry._name_attribute(state.hold.name))
         self._span.set_attribute("holdfast.grant", state.hold.id)

@@ -5,6 +5,7 @@ from typing import Any, cast
 
 from .._errors import HoldfastError, LostError, closed_error
 from .._protoconv import lost_reason_from_name
+from .._runtime import clock
 from .._runtime.engine import AsyncWait, BlockingWait, WaitStrategy, run_blocking
 from .._session.borrowed import BorrowedSession, Renewal, shows_ended
 from .._session.state import HandleState
@@ -72,7 +73,7 @@ class _UnderBase[G: HandleBase]:
                     engine=engine,
                     transport=router.current,
                     lock=core.session_lock,
-                    clock=config.clock,
+                    clock=clock.boottime_ns,
                     log=config.logger,
                     namespace=config.namespace,
                     margin=config.safety_margin,

@@ -1,4 +1,7 @@
-"""The clock for local deadlines, which must advance while the machine is suspended (HF-11.2)."""
+"""The SDK's only source of time, apart from its event loop.
+
+Tests replace the three clocks at the end, so import this module and not their names.
+"""
 
 import functools
 import time
@@ -50,4 +53,11 @@ def _system() -> Clock:
     return SuspendDetectingClock()
 
 
-system_clock: Clock = _system()
+boottime_ns: Clock = _system()
+"""For local deadlines, which must advance while the machine is suspended (HF-11.2)."""
+
+monotonic: Callable[[], float] = time.monotonic
+"""For timeouts and durations, in seconds."""
+
+wall: Callable[[], float] = time.time
+"""For the expiry of tokens, in seconds of Unix time."""

@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 import contextvars
 import os
-import select
 import socket
 import threading
 import weakref
@@ -19,14 +18,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Protocol
 
 from .._errors import HoldfastError, closed_error, copy_error
-from .threads import (
-    forget_threads,
-    native_ident,
-    native_local,
-    new_selector,
-    new_waiter,
-    start_thread,
-)
+from . import threads
 
 MAX_CALLBACKS_PER_TICK = 16  # see PacedQueue (HF-11.12)
 
@@ -83,7 +75,7 @@ class WaitStrategy(Protocol):
         ...
 
 
-_thread_state = native_local()  # has the attribute `engine` on engine threads
+_thread_state = threads.native_local()  # has the attribute `engine` on engine threads
 
 
 def in_engine() -> bool:
@@ -102,7 +94,7 @@ class BlockingWait:
             raise RuntimeError("holdfast: blocking calls are not allowed in a callback")
         if timeout is not None:
             timeout = min(timeout, threading.TIMEOUT_MAX)
-        waiter = new_waiter()
+        waiter = threads.new_waiter()
         try:
             for latch in waited:
                 latch.add(waiter.wake)
@@ -115,9 +107,7 @@ class BlockingWait:
     async def readable(self, sock: socket.socket, timeout: float) -> bool:
         if (fd := sock.fileno()) < 0:
             return False
-        poll = select.poll()
-        poll.register(fd, select.POLLIN)
-        return bool(poll.poll(timeout * 1000))
+        return threads.wait_readable(fd, timeout)
 
     def blocks_loop_of(self, thread: int) -> bool:
         try:
@@ -305,7 +295,7 @@ class Engine:
     """A daemon thread that runs an event loop until `stop` is called."""
 
     def __init__(self, name: str) -> None:
-        self._selector = new_selector()
+        self._selector = threads.new_selector()
         self.loop = asyncio.SelectorEventLoop(self._selector)
         self.stopped = Latch()  # set just before the thread exits
         self._tasks: set[asyncio.Task[Any]] = set()
@@ -313,7 +303,7 @@ class Engine:
         self._cancellations = PacedQueue()
         self._disabled = False
         _engines.add(self)
-        self._thread = start_thread(name, self._run)
+        self._thread = threads.start_thread(name, self._run)
 
     def _run(self) -> None:
         _thread_state.engine = True
@@ -359,7 +349,7 @@ class Engine:
 
     def join(self) -> None:
         """Wait for the thread to exit."""
-        if self._thread is not None and self._thread.ident != native_ident():
+        if self._thread is not None and self._thread.ident != threads.native_ident():
             self._thread.join()
 
     def disable(self) -> None:
@@ -375,7 +365,7 @@ _inherited: list[Engine] = []
 
 def disable_inherited_engines() -> None:
     """Disable the parent's engines in a forked child."""
-    forget_threads()
+    threads.forget_threads()
     if in_engine():
         del _thread_state.engine  # After a fork in a callback, this is an ordinary thread.
     for engine in list(_engines):

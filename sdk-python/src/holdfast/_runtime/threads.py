@@ -4,6 +4,8 @@ The engine always runs on an operating system thread. As a greenlet it would sur
 renewing while another greenlet computes, and make its event loop the running loop of every greenlet.
 gevent may patch the standard library before or after this module is imported (`gunicorn --preload`),
 so every function looks for it when it is called.
+
+A thread waits for time only in `ThreadWaiter` and `wait_readable`, which tests replace.
 """
 
 import _thread
@@ -149,6 +151,13 @@ def may_poll() -> bool:
     """Report whether the caller may wait for a socket itself: it has `poll`, and stalls no greenlet."""
     under_gevent = "gevent" in sys.modules and (_gevent_patched() or _gevent_hub() is not None)
     return hasattr(select, "poll") and not under_gevent
+
+
+def wait_readable(fd: int, timeout: float) -> bool:
+    """Block the native thread for up to `timeout` seconds, until a descriptor has data."""
+    poll = select.poll()
+    poll.register(fd, select.POLLIN)
+    return bool(poll.poll(timeout * 1000))
 
 
 def on_callers_hub(callback: Callable[[], None]) -> Callable[[], None]:

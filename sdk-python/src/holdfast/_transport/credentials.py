@@ -7,12 +7,12 @@ import json
 import os
 import re
 import ssl
-import time
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
 from .._errors import HoldfastError, InvalidArgumentError, Reason
+from .._runtime import clock
 from .incarnation import Incarnation
 from .token_sources import CallbackToken, FilePath, TokenCallback, WatchedFiles, parse_token
 
@@ -123,14 +123,14 @@ class Credentials:
         """
         used, retried = used or await self.get(timeout), False
         while True:
-            started = time.monotonic()
+            started = clock.monotonic()
             try:
                 return await send()
             except HoldfastError as e:
                 if e.reason is not Reason.UNAUTHENTICATED:
                     raise
                 # A call that blocked may outlive any number of credentials.
-                if retried and not (blocking and time.monotonic() - started >= MIN_BLOCKED_TIME):
+                if retried and not (blocking and clock.monotonic() - started >= MIN_BLOCKED_TIME):
                     raise
                 rejected, used, retried = used, await self.get(timeout, used), True
                 if used == rejected:

@@ -1,9 +1,9 @@
 """Pauses and the retry budget, which relieve an overloaded cluster."""
 
 import math
-import time
 
 from .._errors import HoldfastError, Reason, error
+from .._runtime import clock
 from .retry import MAX_BACKOFF, with_jitter
 
 MAX_THROTTLE_TIME = 60.0  # seconds, before jitter
@@ -21,21 +21,21 @@ class Throttle:
     """
 
     def __init__(self) -> None:
-        self.until = -math.inf  # in `time.monotonic`
+        self.until = -math.inf  # in `clock.monotonic`
 
     def extend(self, seconds: float) -> None:
         """Make the pause last for at least `seconds`, plus jitter."""
         if seconds > 0:
             pause = with_jitter(min(seconds, MAX_THROTTLE_TIME))
-            self.until = max(self.until, time.monotonic() + pause)
+            self.until = max(self.until, clock.monotonic() + pause)
 
     def remaining(self) -> float:
         """Return the rest of the pause in seconds, or 0."""
-        return max(self.until - time.monotonic(), 0.0)
+        return max(self.until - clock.monotonic(), 0.0)
 
     def busy(self) -> bool:
         """Report whether a pause is in effect or has ended recently."""
-        return time.monotonic() < self.until + BUSY_PERIOD
+        return clock.monotonic() < self.until + BUSY_PERIOD
 
     def error(self, label: str) -> HoldfastError:
         """Return the error for a caller whose wait limit has expired during the pause."""

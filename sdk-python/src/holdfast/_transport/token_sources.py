@@ -6,12 +6,12 @@ import inspect
 import math
 import os
 import re
-import time
 from collections.abc import Awaitable, Callable
 from datetime import datetime
 from pathlib import Path
 
 from .._errors import Reason, error
+from .._runtime import clock
 from .._runtime.engine import AsyncWait, Latch, with_timeout
 from .._runtime.threads import start_thread
 
@@ -51,11 +51,11 @@ class WatchedFiles[T]:
         self.value = parse(self._contents)
 
     def _read(self) -> list[bytes]:
-        self._checked_at = time.monotonic()
+        self._checked_at = clock.monotonic()
         return [Path(path).read_bytes() for path in self._paths]
 
     def is_due(self) -> bool:
-        return time.monotonic() - self._checked_at >= FILE_CHECK_INTERVAL
+        return clock.monotonic() - self._checked_at >= FILE_CHECK_INTERVAL
 
     def get(self, force: bool = False) -> T:
         if force or self.is_due():
@@ -81,11 +81,11 @@ class CallbackToken:
         self._pending = self.loop = None
 
     def is_due(self) -> bool:
-        return time.time() >= min(self._refresh_at, self._expiry)
+        return clock.wall() >= min(self._refresh_at, self._expiry)
 
     async def ensure(self, timeout: float, rejected: str) -> None:
         """Start a refresh if one is due. Wait for it only if the token is expired or `rejected`."""
-        now = time.time()
+        now = clock.wall()
         usable = self.token != rejected and now < self._expiry
         if usable and now < self._refresh_at:
             return
@@ -100,8 +100,8 @@ class CallbackToken:
             raise error(Reason.UNAUTHENTICATED, "the token callback failed", cause=cause)
 
     async def _refresh(self) -> BaseException | None:
-        await asyncio.sleep(max(0.0, self._started_at + MIN_CALLBACK_INTERVAL - time.monotonic()))
-        self._started_at = time.monotonic()
+        await asyncio.sleep(max(0.0, self._started_at + MIN_CALLBACK_INTERVAL - clock.monotonic()))
+        self._started_at = clock.monotonic()
         results: list[TokenResult | Exception] = []
         done = Latch()
         try:
@@ -112,7 +112,7 @@ class CallbackToken:
                 raise result
             self._store(result)
         except Exception as e:
-            self._refresh_at = time.time() + FAILURE_REFRESH_AFTER
+            self._refresh_at = clock.wall() + FAILURE_REFRESH_AFTER
             return e
         return None
 
@@ -135,7 +135,7 @@ class CallbackToken:
 
     def _store(self, result: TokenResult) -> None:
         text, expiry = result if isinstance(result, tuple) else (result, None)
-        token, now = parse_token(text), time.time()
+        token, now = parse_token(text), clock.wall()
         if expiry is None:
             self._expiry, self._refresh_at = math.inf, now + DEFAULT_REFRESH_AFTER
         else:
