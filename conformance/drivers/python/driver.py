@@ -116,12 +116,16 @@ def resolve_from(hosts_file: Path) -> None:
     socket.getaddrinfo = getaddrinfo
 
 
-def main() -> None:
-    if hosts_file := os.environ.get("CONFORMANCE_HOSTS_FILE"):
-        resolve_from(Path(hosts_file))
+def start() -> None:
     threading.excepthook = unhandled.append
     loop.set_exception_handler(lambda _, context: unhandled.append(context))
     threading.Thread(target=loop.run_forever, daemon=True).start()
+
+
+def main() -> None:
+    if hosts_file := os.environ.get("CONFORMANCE_HOSTS_FILE"):
+        resolve_from(Path(hosts_file))
+    start()
     stdin = sys.stdin.buffer
     while header := stdin.read(4):
         dispatch(Job(pb.Command.from_binary(stdin.read(int.from_bytes(header, "big")))))

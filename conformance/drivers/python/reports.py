@@ -3,6 +3,7 @@
 import asyncio
 import os
 import threading
+from collections.abc import Callable
 from typing import Any
 
 from gen.holdfast.conformance.v1 import driver_pb as pb
@@ -24,11 +25,18 @@ class Failed(Exception):
     """The failure that a `Proceed` asks for."""
 
 
+def write_frame(message: Any) -> None:
+    data = message.to_binary()
+    with stdout_lock:
+        os.write(1, len(data).to_bytes(4, "big") + data)
+
+
+deliver: Callable[[pb.Report], None] = write_frame  # Scripted mode collects the reports instead.
+
+
 def send_report(**report: Any) -> None:
     ((kind, value),) = report.items()
-    message = pb.Report(report=Oneof(kind, value)).to_binary()
-    with stdout_lock:
-        os.write(1, len(message).to_bytes(4, "big") + message)
+    deliver(pb.Report(report=Oneof(kind, value)))
 
 
 def send_event(kind: str, **fields: Any) -> None:

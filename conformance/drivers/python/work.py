@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 from flavors import is_async, resolve, run_blocking
@@ -12,8 +14,6 @@ from rows import row
 from state import Job, clients
 
 import holdfast
-
-PROCEED_CHECK_INTERVAL = 0.05  # seconds
 
 
 async def work(job: Job, args: pb.Work) -> None:
@@ -70,11 +70,19 @@ async def reenter(client: Any, name: str) -> int | str:
 
 async def block(job: Job, args: pb.Work, stop: holdfast.Cancel) -> bool:
     """Return True after `Proceed`, or linger and return False after the signal."""
-    while not job.step.is_set():
-        if stop.wait(PROCEED_CHECK_INTERVAL):
-            time.sleep(args.linger_ms / 1000)  # noqa: ASYNC251 - this is a thread
-            return False
-    return True
+    woken = threading.Event()
+
+    def wake_after(wait: Callable[[], object]) -> None:
+        wait()
+        woken.set()
+
+    for wait in (job.step.wait, stop.wait):
+        threading.Thread(target=wake_after, args=(wait,), daemon=True).start()
+    woken.wait()
+    if job.step.is_set():
+        return True
+    time.sleep(args.linger_ms / 1000)  # noqa: ASYNC251 - this is a thread
+    return False
 
 
 async def await_proceed(job: Job, args: pb.Work) -> bool:
