@@ -21,7 +21,7 @@ public final class Holdfast {
 
   /** {@return a new client builder} */
   public static Builder builder() {
-    return new Builder();
+    return new Builder(new Config());
   }
 
   /**
@@ -62,9 +62,11 @@ public final class Holdfast {
 
   /** Configures and creates clients. Not thread-safe. */
   public static final class Builder {
-    private final Config config = new Config();
+    private final Config config;
 
-    private Builder() {}
+    Builder(Config config) {
+      this.config = config;
+    }
 
     /**
      * Adds a node's base URL, such as {@code http://127.0.0.1:7480}. The default scheme is http. The host may be a

@@ -1,22 +1,22 @@
 package dev.holdfast.internal.api;
 
+import dev.holdfast.internal.common.Platform;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /** Tells the {@link ExitHook} whether any of the program's code can still be running. */
 final class AppThreads {
-  private static final long POLL_MILLIS = 5;
+  private static final long POLL_INTERVAL = 5_000_000;
 
   private AppThreads() {}
 
   /** Waits up to {@code nanos} for the other shutdown hooks, once no ordinary non-daemon thread is left. */
-  static void awaitHooks(Thread initiator, long nanos) throws InterruptedException {
-    long startedAt = System.nanoTime();
+  static void awaitHooks(Platform platform, Thread initiator, long nanos) throws InterruptedException {
+    long startedAt = platform.nanoTime();
     // The initiator starts all hooks, and then waits for them.
-    while (System.nanoTime() - startedAt < nanos && (initiator.getState() != Thread.State.WAITING
+    while (platform.nanoTime() - startedAt < nanos && (initiator.getState() != Thread.State.WAITING
         || Thread.getAllStackTraces().keySet().stream().anyMatch(t -> !t.isDaemon() && isOther(t, initiator)))) {
-      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+      platform.sleep(POLL_INTERVAL);
     }
   }
 

@@ -6,6 +6,7 @@ import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.transport.CallErrors;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -13,7 +14,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 
@@ -25,10 +25,10 @@ public final class Await {
    * Waits for a call, and aborts it on interruption or timeout (null for none). An outcome that wins the race with
    * the abort is still returned. Preserves the interrupt status.
    */
-  static <T> T outcome(PendingCall<T> call, String label, Duration timeout,
+  static <T> T outcome(Platform platform, PendingCall<T> call, String label, Duration timeout,
       Supplier<Throwable> lastError) {
     try {
-      return get(call.outcome(), timeout, true);
+      return get(call.outcome(), atMost(platform, timeout), true);
     } catch (InterruptedException e) {
       call.abort(Reason.CANCELLED.exception(
           new Details().message(label + ": the thread was interrupted").cause(e)));
@@ -58,16 +58,16 @@ public final class Await {
   }
 
   /** Like {@link #outcome}, but keeps waiting when interrupted. Preserves the interrupt status. */
-  static <T> T uninterruptibly(PendingCall<T> call, String label, Duration timeout,
+  static <T> T uninterruptibly(Platform platform, PendingCall<T> call, String label, Duration timeout,
       Supplier<Throwable> lastError) {
-    long startedAt = System.nanoTime();
+    long startedAt = platform.nanoTime();
     boolean interrupted = Thread.interrupted();
     try {
       while (true) {
         Duration remaining = timeout == null ? null
-            : timeout.minusNanos(System.nanoTime() - startedAt);
+            : timeout.minusNanos(platform.nanoTime() - startedAt);
         try {
-          return get(call.outcome(), remaining, true);
+          return get(call.outcome(), atMost(platform, remaining), true);
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
@@ -88,11 +88,21 @@ public final class Await {
     return CallErrors.timeout(label + ": timed out", lastError.get());
   }
 
+  /** A wait that ends when the latch opens, or earlier. */
+  private interface LatchWait {
+    void on(CountDownLatch latch) throws InterruptedException;
+  }
+
+  /** Returns a wait with a timeout, which is null for none. */
+  private static LatchWait atMost(Platform platform, Duration timeout) {
+    return timeout == null ? CountDownLatch::await : latch -> platform.await(saturatedNanos(timeout), latch::await);
+  }
+
   /** Waits for a future. Only a wait that can be cancelled may fail because its ForkJoinPool is at its limit. */
-  private static <T> T get(CompletableFuture<T> f, Duration timeout, boolean cancellable)
+  private static <T> T get(CompletableFuture<T> f, LatchWait wait, boolean cancellable)
       throws InterruptedException, TimeoutException {
     if (!f.isDone()) {
-      FutureBlocker blocker = new FutureBlocker(f, timeout);
+      FutureBlocker blocker = new FutureBlocker(f, wait);
       try {
         ForkJoinPool.managedBlock(blocker);
       } catch (RejectedExecutionException e) {
@@ -118,20 +128,16 @@ public final class Await {
    */
   private static final class FutureBlocker implements ForkJoinPool.ManagedBlocker {
     private final CountDownLatch done = new CountDownLatch(1);
-    private final Duration timeout;
+    private final LatchWait wait;
 
-    FutureBlocker(CompletableFuture<?> f, Duration timeout) {
-      this.timeout = timeout;
+    FutureBlocker(CompletableFuture<?> f, LatchWait wait) {
+      this.wait = wait;
       f.whenComplete((v, e) -> done.countDown());
     }
 
     @Override
     public boolean block() throws InterruptedException {
-      if (timeout == null) {
-        done.await();
-      } else {
-        done.await(saturatedNanos(timeout), TimeUnit.NANOSECONDS);
-      }
+      wait.on(done);
       return true;
     }
 
@@ -155,7 +161,7 @@ public final class Await {
     try {
       while (true) {
         try {
-          return get(f, null, false);
+          return get(f, CountDownLatch::await, false);
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
@@ -173,9 +179,16 @@ public final class Await {
    * Waits for a release. Interruption only shortens the total timeout to 5 s (HF-11.9). Preserves the interrupt
    * status.
    */
-  static void uninterruptibly(CompletableFuture<?> f, long timeout,
+  static void uninterruptibly(Platform platform, CompletableFuture<?> f, long timeout,
       Supplier<HoldfastException> timeoutError) {
-    long startedAt = System.nanoTime();
+    if (!within(platform, f, timeout)) {
+      throw timeoutError.get();
+    }
+  }
+
+  /** Waits in the same way, and reports whether the future completed in time. */
+  static boolean within(Platform platform, CompletableFuture<?> f, long timeout) {
+    long startedAt = platform.nanoTime();
     long limit = timeout;
     boolean interrupted = Thread.interrupted();
     try {
@@ -184,12 +197,12 @@ public final class Await {
           limit = Math.min(limit, Config.RELEASE_GRACE);
         }
         try {
-          get(f, Duration.ofNanos(limit - (System.nanoTime() - startedAt)), false);
-          return;
+          get(f, atMost(platform, Duration.ofNanos(limit - (platform.nanoTime() - startedAt))), false);
+          return true;
         } catch (InterruptedException e) {
           interrupted = true;
         } catch (TimeoutException e) {
-          throw timeoutError.get();
+          return false;
         }
       }
     } finally {

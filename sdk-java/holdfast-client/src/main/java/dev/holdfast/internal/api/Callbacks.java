@@ -1,39 +1,36 @@
 package dev.holdfast.internal.api;
 
 import dev.holdfast.internal.common.Log;
-import dev.holdfast.internal.common.ThreadTimers;
+import dev.holdfast.internal.common.Platform;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.SynchronousQueue;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 
 /** Runs tasks on the user's executor, or on an unbounded pool of daemon threads. Thread-safe. */
 final class Callbacks {
+  private static final String THREAD_NAME = "holdfast-callback";
+
+  private final Platform platform;
   private final Executor executor;
-  private final ExecutorService pool = new ThreadPoolExecutor(0, Integer.MAX_VALUE, 5, TimeUnit.SECONDS,
-      new SynchronousQueue<>(), Callbacks::newThread);
+  private final ExecutorService pool;
 
   /** Uses the given executor, or the pool if it is null. */
-  Callbacks(Executor supplied) {
+  Callbacks(Platform platform, Executor supplied) {
+    this.platform = platform;
+    pool = platform.newPool(THREAD_NAME);
     executor = supplied != null ? supplied : pool;
   }
 
-  private static Thread newThread(Runnable task) {
-    return ThreadTimers.daemon(task, "holdfast-callback");
-  }
-
   /** Wraps a user's executor so that no task runs on the submitting thread, which handles renewals or network I/O. */
-  static Executor neverInline(Executor executor) {
+  static Executor neverInline(Platform platform, Executor executor) {
     return task -> {
       AtomicReference<Thread> submitter = new AtomicReference<>(Thread.currentThread());
       try {
         executor.execute(() -> {
           if (submitter.get() == Thread.currentThread()) {
-            newThread(task).start();
+            platform.newDaemon(task, THREAD_NAME).start();
           } else {
             task.run();
           }
@@ -66,7 +63,7 @@ final class Callbacks {
       if (target != pool) {
         Log.async(System.Logger.Level.WARNING, "executor rejected a callback; running it on a new thread", e);
       }
-      newThread(task).start(); // the task must still run, and may block
+      platform.newDaemon(task, THREAD_NAME).start(); // the task must still run, and may block
     }
   }
 

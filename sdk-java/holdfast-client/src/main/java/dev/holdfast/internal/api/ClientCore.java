@@ -9,8 +9,9 @@ import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.common.ProtoConv;
-import dev.holdfast.internal.common.ThreadTimers;
+import dev.holdfast.internal.common.Timers;
 import dev.holdfast.internal.gen.SessionProto.OpenSessionRequest;
 import dev.holdfast.internal.session.Session;
 import dev.holdfast.internal.session.SessionLock;
@@ -32,9 +33,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
@@ -53,7 +52,8 @@ public final class ClientCore {
   private static final int MAX_NAMES_IN_WARNING = 16;
 
   final Config config;
-  final ThreadTimers timers = new ThreadTimers();
+  final Platform platform;
+  final Timers timers;
   public final Router router;
   final ClusterCheck clusterCheck;
   final Telemetry telemetry;
@@ -68,7 +68,7 @@ public final class ClientCore {
   final Set<PendingCall<?>> pendingCalls = ConcurrentHashMap.newKeySet(); // aborted when the client closes
   private final List<Session> sessions = new ArrayList<>(); // the sessions that close must wait for
   public volatile SessionFuture current;
-  final OpenHandles openHandles = new OpenHandles();
+  final OpenHandles openHandles;
   private ExitHook exitHook; // null until the first session is opened; guarded by the lock
   private final AtomicBoolean closing = new AtomicBoolean();
   private volatile boolean ending; // a close is in progress or done, and waits for no more handles
@@ -78,7 +78,10 @@ public final class ClientCore {
   public ClientCore(Config config) {
     config.validate();
     this.config = config;
-    callbacks = new Callbacks(config.executor);
+    platform = config.platform;
+    timers = platform.newTimers();
+    openHandles = new OpenHandles(platform);
+    callbacks = new Callbacks(platform, config.executor);
     telemetry = Telemetry.of(config);
     cache = new LockCache(sessionLock, timers, config.clock, () -> Telemetry.report(telemetry::cacheRecall));
     router = new Router(config, timers, ref -> {
@@ -341,11 +344,11 @@ public final class ClientCore {
 
   /** Blocks until the call completes; see {@link Await#outcome}. */
   <T> T await(PendingCall<T> call, String label, Duration timeout) {
-    return Await.outcome(call, label, timeout, router::lastError);
+    return Await.outcome(platform, call, label, timeout, router::lastError);
   }
 
   <T> T awaitUninterruptibly(PendingCall<T> call, String label, Duration timeout) {
-    return Await.uninterruptibly(call, label, timeout, router::lastError);
+    return Await.uninterruptibly(platform, call, label, timeout, router::lastError);
   }
 
   <T> T await(PendingCall<T> call, String label, Duration timeout, boolean interruptible) {
@@ -395,7 +398,7 @@ public final class ClientCore {
 
   private void closeOnce(long nanos, boolean release) {
     if (closing.getAndSet(true)) {
-      Await.uninterruptibly(closeDone, Long.MAX_VALUE, this::closeTimeoutError); // the first close is bounded
+      Await.uninterruptibly(platform, closeDone, Long.MAX_VALUE, this::closeTimeoutError); // that close is bounded
       return;
     }
     try {
@@ -421,14 +424,8 @@ public final class ClientCore {
 
   /** Waits for a close that is ending the session, so that the JVM does not halt before the server has been told. */
   void awaitEnding() {
-    if (ending) {
-      try {
-        closeDone.get(FLUSH_TIMEOUT + sessionCloseTimeout(), TimeUnit.NANOSECONDS);
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-      } catch (ExecutionException | TimeoutException e) {
-        Log.async(System.Logger.Level.DEBUG, "the close has not finished; its locks will expire", e);
-      }
+    if (ending && !Await.within(platform, closeDone, FLUSH_TIMEOUT + sessionCloseTimeout())) {
+      Log.async(System.Logger.Level.DEBUG, "the close has not finished; its locks will expire", null);
     }
   }
 
@@ -453,8 +450,7 @@ public final class ClientCore {
   void flush() {
     Session session = liveSession();
     if (session != null) {
-      Await.uninterruptibly(session.batcher.flushed().completeOnTimeout(null, FLUSH_TIMEOUT, TimeUnit.NANOSECONDS),
-          Long.MAX_VALUE, this::closeTimeoutError);
+      Await.within(platform, session.batcher.flushed(), FLUSH_TIMEOUT);
     }
   }
 
@@ -479,7 +475,7 @@ public final class ClientCore {
       last.call.abort(closedError());
     }
     try {
-      Await.uninterruptibly(CompletableFuture.allOf(closes), timeout, this::closeTimeoutError);
+      Await.uninterruptibly(platform, CompletableFuture.allOf(closes), timeout, this::closeTimeoutError);
     } finally {
       router.close();
       timers.close();

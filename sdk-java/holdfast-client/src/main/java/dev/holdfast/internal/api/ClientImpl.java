@@ -50,7 +50,7 @@ public final class ClientImpl implements HoldfastClient {
   /** Creates a client, which takes ownership of the configuration. */
   public ClientImpl(Config config) {
     if (config.executor != null) {
-      config.executor = Callbacks.neverInline(config.executor);
+      config.executor = Callbacks.neverInline(config.platform, config.executor);
     }
     core = new ClientCore(config);
     reads = new Reads(core);

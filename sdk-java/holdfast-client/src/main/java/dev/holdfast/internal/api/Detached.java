@@ -127,7 +127,7 @@ final class Detached {
       setCurrentStep(() -> call.abort(Reason.CANCELLED.exception(label)));
       call.outcome().whenComplete((response, e) -> {
         if (AcquireCall.endedByMove(e) && detached.nonce().isEmpty()) {
-          setCurrentStep(core.timers.schedule(Backoff.after(attempts), this::submit));
+          setCurrentStep(core.timers.schedule(Backoff.after(core.timers.random(), attempts), this::submit));
         } else if (e != null) {
           outcome.completeExceptionally(e);
         } else {
@@ -153,7 +153,7 @@ final class Detached {
         onGranted(response);
       } else if (cancelled && detached.nonce().isEmpty()) {
         unsettled = null;
-        setCurrentStep(core.timers.schedule(Backoff.after(attempts), this::submit));
+        setCurrentStep(core.timers.schedule(Backoff.after(core.timers.random(), attempts), this::submit));
       } else {
         outcome.completeExceptionally(Outcomes.toError(label, response));
       }
@@ -254,7 +254,7 @@ final class Detached {
   int release(String text) {
     RetryingCall<ReleaseRequest, ReleaseResponse> call = startRelease(Ref.parse(text));
     CompletableFuture<Integer> released = remainingDepth(call);
-    Await.uninterruptibly(released, releaseTimeout(), () -> call.stop(CallErrors.timeout(
+    Await.uninterruptibly(core.platform, released, releaseTimeout(), () -> call.stop(CallErrors.timeout(
         "release grant " + text + ": timed out", core.router.lastError())));
     return released.join();
   }

@@ -83,8 +83,8 @@ final class ElectionImpl implements Election {
     Objects.requireNonNull(work, "work");
     LockImpl campaign = new LockImpl(lock.core(), lock.claims(), false, campaignOptions(value));
     return () -> {
-      while (serve(Loop.acquire(campaign, "election " + name), work)) {
-        Loop.restart("election " + name + ": leadership was lost; campaigning again");
+      while (serve(Loop.acquire(client.core(), campaign, "election " + name), work)) {
+        Loop.restart(client.core(), "election " + name + ": leadership was lost; campaigning again");
       }
     };
   }
@@ -213,6 +213,6 @@ final class ElectionImpl implements Election {
 
   @Override
   public Watch<Leader> observe() {
-    return new LeaderObserver(client, name);
+    return new LeaderObserver(client.core().platform, client, name);
   }
 }

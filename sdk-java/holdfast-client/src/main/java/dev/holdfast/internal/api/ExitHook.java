@@ -35,7 +35,7 @@ final class ExitHook extends Thread {
 
   void register() {
     try {
-      Runtime.getRuntime().addShutdownHook(this);
+      core.platform.addShutdownHook(this);
     } catch (IllegalStateException | SecurityException e) {
       Log.async(System.Logger.Level.DEBUG, "no shutdown hook; locks that are held at exit will expire", e);
     }
@@ -43,7 +43,7 @@ final class ExitHook extends Thread {
 
   void unregister() {
     try {
-      Runtime.getRuntime().removeShutdownHook(this);
+      core.platform.removeShutdownHook(this);
     } catch (IllegalStateException | SecurityException e) {
       Log.async(System.Logger.Level.TRACE, "the shutdown hook cannot be removed", e);
     }
@@ -77,7 +77,7 @@ final class ExitHook extends Thread {
   private boolean isLastToRun(long timeout) {
     try {
       if (isFinished()) {
-        AppThreads.awaitHooks(initiator, timeout);
+        AppThreads.awaitHooks(core.platform, initiator, timeout);
       }
       return !AppThreads.anyWorking(initiator);
     } catch (InterruptedException e) {

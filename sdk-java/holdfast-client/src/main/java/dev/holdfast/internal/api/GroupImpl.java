@@ -65,8 +65,8 @@ final class GroupImpl implements Group {
     LockImpl members = new LockImpl(core, List.of(permit), false, options);
     return () -> {
       while (true) {
-        new Membership(this, Loop.acquire(members, label), work).run();
-        Loop.restart(label + ": the permit was lost or recalled; joining again");
+        new Membership(this, Loop.acquire(core, members, label), work).run();
+        Loop.restart(core, label + ": the permit was lost or recalled; joining again");
       }
     };
   }

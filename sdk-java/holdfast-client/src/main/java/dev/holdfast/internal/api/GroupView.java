@@ -4,6 +4,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.LockEvent;
+import dev.holdfast.internal.common.Platform;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -15,7 +16,7 @@ import java.util.stream.IntStream;
 
 /**
  * What a member knows about its group, from one watch and from reads. A stale view affects the balance, but never
- * exclusion. Not thread-safe. Times are those of {@link System#nanoTime}.
+ * exclusion. Not thread-safe. Times are those of {@link Platform#nanoTime}.
  */
 final class GroupView implements AutoCloseable {
   private static final long QUIET_PERIOD = TimeUnit.SECONDS.toNanos(1);
@@ -25,6 +26,7 @@ final class GroupView implements AutoCloseable {
   /** The partitions that seem to be free. */
   final Set<Integer> candidates = new HashSet<>();
   private final GroupImpl group;
+  private final Platform platform;
   private final Reads reads;
   private final long permitId;
   private final Runnable onEvent;
@@ -34,8 +36,8 @@ final class GroupView implements AutoCloseable {
   private boolean changed; // the members must be read at readAt
   private long firstChangeAt;
   private long readAt;
-  private long watchAt = System.nanoTime();
-  private long listAt = watchAt;
+  private long watchAt;
+  private long listAt;
 
   /** Creates the view of the member with the given permit. {@code onEvent} says that {@link #update} has work. */
   GroupView(GroupImpl group, long permitId, Runnable onEvent) {
@@ -43,6 +45,9 @@ final class GroupView implements AutoCloseable {
     this.permitId = permitId;
     this.onEvent = onEvent;
     reads = new Reads(group.core);
+    platform = group.core.platform;
+    watchAt = platform.nanoTime();
+    listAt = watchAt;
   }
 
   int quota() {
@@ -52,7 +57,7 @@ final class GroupView implements AutoCloseable {
   /** Applies the events that have arrived, and reads the members once they have stopped changing. */
   void update() throws InterruptedException {
     readEvents();
-    if (!changed || System.nanoTime() - readAt < 0) {
+    if (!changed || platform.nanoTime() - readAt < 0) {
       return;
     }
     try {
@@ -63,7 +68,7 @@ final class GroupView implements AutoCloseable {
       changed = false;
     } catch (HoldfastException e) {
       Loop.tolerate(group.label, e);
-      readAt = System.nanoTime() + POLL_INTERVAL;
+      readAt = platform.nanoTime() + POLL_INTERVAL;
     }
   }
 
@@ -72,7 +77,7 @@ final class GroupView implements AutoCloseable {
   }
 
   private void readEvents() throws InterruptedException {
-    if (watch == null && System.nanoTime() - watchAt >= 0) {
+    if (watch == null && platform.nanoTime() - watchAt >= 0) {
       watch = new WatchImpl(group.core, group.name, "", onEvent).start();
     }
     while (watch != null) {
@@ -87,7 +92,7 @@ final class GroupView implements AutoCloseable {
         if (e.reason() != Reason.COMPACTED) { // after which the watch resumes by itself
           close();
           Loop.tolerate(group.label, e);
-          watchAt = System.nanoTime() + POLL_INTERVAL;
+          watchAt = platform.nanoTime() + POLL_INTERVAL;
         }
       }
     }
@@ -117,7 +122,7 @@ final class GroupView implements AutoCloseable {
   }
 
   private void onMembersChanged() {
-    long now = System.nanoTime();
+    long now = platform.nanoTime();
     if (!changed) {
       changed = true;
       firstChangeAt = now;
@@ -127,7 +132,7 @@ final class GroupView implements AutoCloseable {
 
   /** Replaces the candidates, at most once a second. Thaws and expiring tombstones produce no event. */
   void poll() throws InterruptedException {
-    if (System.nanoTime() - listAt < 0) {
+    if (platform.nanoTime() - listAt < 0) {
       return;
     }
     try {
@@ -139,12 +144,12 @@ final class GroupView implements AutoCloseable {
     } catch (HoldfastException e) {
       Loop.tolerate(group.label, e);
     }
-    listAt = System.nanoTime() + POLL_INTERVAL;
+    listAt = platform.nanoTime() + POLL_INTERVAL;
   }
 
   /** Returns the nanoseconds until {@link #update} has work, or {@link #poll} if the member is polling. */
   long untilDue(boolean polling) {
-    long now = System.nanoTime();
+    long now = platform.nanoTime();
     long wait = changed ? readAt - now : Long.MAX_VALUE;
     wait = watch == null ? Math.min(wait, watchAt - now) : wait;
     return polling ? Math.min(wait, listAt - now) : wait;

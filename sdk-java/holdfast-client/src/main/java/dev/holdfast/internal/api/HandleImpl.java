@@ -292,7 +292,7 @@ final class HandleImpl implements Handle {
   public void release() {
     CompletableFuture<Void> done = startRelease(false);
     if (done.state() != Future.State.SUCCESS) {
-      Await.uninterruptibly(done, releaseTimeout(), this::releaseTimeoutError);
+      Await.uninterruptibly(core.platform, done, releaseTimeout(), this::releaseTimeoutError);
     }
   }
 

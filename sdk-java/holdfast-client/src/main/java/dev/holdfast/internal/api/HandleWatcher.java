@@ -23,6 +23,7 @@ final class HandleWatcher {
   /** Starts to watch an open handle. {@code site} has the stack trace of the acquire, or is null. */
   void watch(TrackedHandle tracked, Delivery delivery, AcquireOptions options, Throwable site) {
     tracked.handle.abandonment = new Abandonment(tracked, collected, delivery, options, site);
+    core.platform.enqueueWhenCollected(tracked, tracked.handle.abandonment);
     schedule(POLL_INTERVAL);
   }
 

@@ -8,6 +8,7 @@ import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.info.HolderInfo;
 import dev.holdfast.info.Leader;
 import dev.holdfast.info.LockEvent;
+import dev.holdfast.internal.common.Platform;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.Optional;
@@ -16,13 +17,15 @@ import java.util.Optional;
 final class LeaderObserver implements Watch<Leader> {
   private static final Leader VACANCY = new Leader("", 0, 0);
 
+  private final Platform platform;
   private final HoldfastClient client;
   private final String name;
   private final Watch<LockEvent> events;
   private HolderInfo last; // the last leader that was reported, or null
   private boolean vacant = true; // a vacancy is reported only after a leader
 
-  LeaderObserver(HoldfastClient client, String name) {
+  LeaderObserver(Platform platform, HoldfastClient client, String name) {
+    this.platform = platform;
     this.client = client;
     this.name = name;
     events = client.watch(name);
@@ -40,11 +43,11 @@ final class LeaderObserver implements Watch<Leader> {
 
   @Override
   public Optional<Leader> next(Duration timeout) {
-    long until = System.nanoTime() + Await.saturatedNanos(timeout);
+    long until = platform.nanoTime() + Await.saturatedNanos(timeout);
     while (true) {
       Optional<LockEvent> event;
       try {
-        event = events.next(Duration.ofNanos(Math.max(0, until - System.nanoTime())));
+        event = events.next(Duration.ofNanos(Math.max(0, until - platform.nanoTime())));
       } catch (HoldfastException e) {
         if (e.reason() != Reason.COMPACTED) {
           throw e;
@@ -61,7 +64,7 @@ final class LeaderObserver implements Watch<Leader> {
       try {
         news = report(ElectionImpl.leadingHolder(client.getLock(name)).orElse(null));
       } catch (UnavailableException e) {
-        if (System.nanoTime() - until >= 0) {
+        if (platform.nanoTime() - until >= 0) {
           return Optional.empty();
         }
         continue; // the watch reconnects, and its next PROGRESS event triggers another read

@@ -6,13 +6,13 @@ import dev.holdfast.errors.Reason;
 import dev.holdfast.errors.WaitLimitException;
 import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.PendingCall;
+import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.transport.Backoff;
 import dev.holdfast.internal.transport.Failure;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 
 /**
@@ -25,6 +25,7 @@ final class Loop implements PendingCall<Void> {
     void run() throws Exception;
   }
 
+  private final Platform platform;
   private final String label;
   private final Thread thread;
   private final CompletableFuture<Void> outcome = new CompletableFuture<>();
@@ -33,14 +34,15 @@ final class Loop implements PendingCall<Void> {
   private final AtomicReference<Optional<HoldfastException>> stopped = new AtomicReference<>();
   private volatile Throwable failure; // the future would unwrap or replace some types of exception
 
-  private Loop(String label, Body body) {
+  private Loop(Platform platform, String label, Body body) {
+    this.platform = platform;
     this.label = label;
-    thread = new Thread(() -> run(body), "holdfast " + label);
+    thread = platform.newThread(() -> run(body), "holdfast " + label);
   }
 
   /** Starts a loop, which is stopped when the client starts to close. */
   static Loop start(ClientCore core, String label, Body body) {
-    Loop loop = new Loop(label, body);
+    Loop loop = new Loop(core.platform, label, body);
     loop.thread.start();
     return core.track(loop);
   }
@@ -84,7 +86,7 @@ final class Loop implements PendingCall<Void> {
 
   /** Waits up to {@code nanos} for the loop to end, and reports whether it has. */
   boolean awaitEnd(long nanos) throws InterruptedException {
-    return ended.await(nanos, TimeUnit.NANOSECONDS);
+    return platform.await(nanos, ended::await);
   }
 
   @Override
@@ -127,19 +129,19 @@ final class Loop implements PendingCall<Void> {
   }
 
   /** Backs off after a loss, and warns unless the loop has been stopped, which may have caused that loss. */
-  static void restart(String warning) throws InterruptedException {
-    TimeUnit.NANOSECONDS.sleep(Backoff.after(1));
+  static void restart(ClientCore core, String warning) throws InterruptedException {
+    core.platform.sleep(Backoff.after(core.timers.random(), 1));
     Log.async(System.Logger.Level.WARNING, warning, null);
   }
 
   /** Repeats an acquire, with backoff, until it succeeds or fails permanently. */
-  static TrackedHandle acquire(LockImpl lock, String label) throws InterruptedException {
+  static TrackedHandle acquire(ClientCore core, LockImpl lock, String label) throws InterruptedException {
     for (int failures = 1;; failures++) {
       try {
         return Acquisition.blocking(lock, lock.options()).asCampaign().await(true);
       } catch (HoldfastException e) {
         tolerate(label, e);
-        TimeUnit.NANOSECONDS.sleep(Backoff.after(failures, Failure.of(e)));
+        core.platform.sleep(Backoff.after(core.timers.random(), failures, Failure.of(e)));
       }
     }
   }

@@ -50,11 +50,11 @@ final class Loops {
     closed = true;
     List<Loop> loops = List.copyOf(running);
     loops.forEach(loop -> loop.abort(null));
-    long startedAt = System.nanoTime();
+    long startedAt = core.platform.nanoTime();
     long timeout = Await.saturatedNanos(core.config.closeTimeout);
     try {
       for (Loop loop : loops) {
-        if (!loop.awaitEnd(timeout - (System.nanoTime() - startedAt))) {
+        if (!loop.awaitEnd(timeout - (core.platform.nanoTime() - startedAt))) {
           Log.async(System.Logger.Level.WARNING,
               label + ": a task has not stopped within the close timeout, and keeps its lock until it does", null);
         }

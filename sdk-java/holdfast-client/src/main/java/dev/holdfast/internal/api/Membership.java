@@ -16,8 +16,6 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
 
 /**
  * One member of a group, for as long as it holds one permit (HF-11.44). A partition moves through {@link #trying},
@@ -62,7 +60,7 @@ final class Membership {
           view.poll();
           rebalance();
         }
-        handleMail(mailbox.poll(view.untilDue(isIdleBelowQuota()), TimeUnit.NANOSECONDS));
+        handleMail(group.core.platform.await(view.untilDue(isIdleBelowQuota()), mailbox::poll));
       }
     } finally {
       leave();
@@ -97,7 +95,7 @@ final class Membership {
         : view.candidates.stream().filter(partition -> !trying.containsKey(partition)
             && !running.containsKey(partition) && !stopping.containsKey(partition)).toList();
     Shares.Plan plan = Shares.plan(view.quota(), new ArrayList<>(running.keySet()), trying.size(), candidates,
-        ThreadLocalRandom.current());
+        group.core.timers.random());
     plan.stop().forEach(partition -> stop(running.get(partition)));
     plan.acquire().forEach(this::tryAcquire);
   }

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.api;
 
+import dev.holdfast.internal.common.Platform;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -10,11 +11,16 @@ import java.util.function.Predicate;
 
 /** The handles of a client that are neither released nor known to be lost, for which shutdown waits. Thread-safe. */
 final class OpenHandles {
+  private final Platform platform;
   private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
   private final Condition removed = lock.newCondition();
   private final Map<Long, HandleImpl> handles = new LinkedHashMap<>(); // by sequence, which hashes faster
   private final List<Caller> closers = new ArrayList<>(0); // the callers of close, until the set is sealed
   private boolean sealed;
+
+  OpenHandles(Platform platform) {
+    this.platform = platform;
+  }
 
   /** Adds a new handle. Returns false if it is too late, in which case the application must not receive it. */
   boolean add(HandleImpl handle) {
@@ -75,9 +81,11 @@ final class OpenHandles {
   void awaitNone(Predicate<HandleImpl> inUse, long nanos) {
     lock.lock();
     try {
+      long startedAt = platform.nanoTime();
       long remaining = nanos;
       while (remaining > 0 && handles.values().stream().anyMatch(inUse)) {
-        remaining = removed.awaitNanos(remaining);
+        platform.await(remaining, removed::await);
+        remaining = nanos - (platform.nanoTime() - startedAt);
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

@@ -4,6 +4,7 @@ import dev.holdfast.Claim;
 import dev.holdfast.LostReason;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Labels;
+import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.common.TraceContext;
 import dev.holdfast.internal.session.Hold;
 import io.opentelemetry.api.GlobalOpenTelemetry;
@@ -37,6 +38,7 @@ final class OpenTelemetryHooks implements Telemetry {
   private static final AttributeKey<Long> TOKEN = AttributeKey.longKey("holdfast.token");
   private static final AttributeKey<Long> GRANT = AttributeKey.longKey("holdfast.grant");
 
+  private final Platform platform;
   private final boolean lockNames;
   private final Tracer tracer;
   private final LongCounter acquires;
@@ -46,7 +48,8 @@ final class OpenTelemetryHooks implements Telemetry {
   private final DoubleHistogram wait;
   private final DoubleHistogram held;
 
-  private OpenTelemetryHooks(OpenTelemetry otel, boolean lockNames) {
+  private OpenTelemetryHooks(Platform platform, OpenTelemetry otel, boolean lockNames) {
+    this.platform = platform;
     this.lockNames = lockNames;
     tracer = otel.getTracer(NAME);
     Meter meter = otel.getMeter(NAME);
@@ -65,14 +68,14 @@ final class OpenTelemetryHooks implements Telemetry {
   }
 
   /** Uses the given OpenTelemetry instance, or the global one if it is null. */
-  static Telemetry of(Object supplied, boolean lockNames) {
+  static Telemetry of(Platform platform, Object supplied, boolean lockNames) {
     return new OpenTelemetryHooks(
-        supplied == null ? GlobalOpenTelemetry.get() : (OpenTelemetry) supplied, lockNames);
+        platform, supplied == null ? GlobalOpenTelemetry.get() : (OpenTelemetry) supplied, lockNames);
   }
 
   @Override
   public AcquireSpan startAcquire(List<Claim> claims) {
-    long startedAt = System.nanoTime();
+    long startedAt = platform.nanoTime();
     Context parent = Context.current();
     Span span = tracer.spanBuilder("holdfast acquire").setSpanKind(SpanKind.CLIENT).startSpan();
     if (span.isRecording() && !claims.isEmpty()) {
@@ -105,7 +108,7 @@ final class OpenTelemetryHooks implements Telemetry {
       private void end(String outcome) {
         Attributes attributes = Attributes.of(OUTCOME, outcome);
         acquires.add(1, attributes);
-        wait.record(seconds(System.nanoTime() - startedAt), attributes);
+        wait.record(seconds(platform.nanoTime() - startedAt), attributes);
         span.end();
       }
     };
@@ -120,11 +123,11 @@ final class OpenTelemetryHooks implements Telemetry {
         span.end();
       });
     }
-    long acquiredAt = System.nanoTime();
+    long acquiredAt = platform.nanoTime();
     return new HoldSpan(traceContext(span), () -> {
       span.setAttribute(END, "released"); // ignored if a loss has already ended the span
       span.end();
-      held.record(seconds(System.nanoTime() - acquiredAt));
+      held.record(seconds(platform.nanoTime() - acquiredAt));
     });
   }
 

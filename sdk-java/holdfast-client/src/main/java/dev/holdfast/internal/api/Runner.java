@@ -14,7 +14,6 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.stream.Stream;
 
@@ -82,7 +81,7 @@ final class Runner {
           throw e;
         }
         try {
-          TimeUnit.NANOSECONDS.sleep(Backoff.after(failures));
+          core.platform.sleep(Backoff.after(core.timers.random(), failures));
         } catch (InterruptedException interrupted) {
           Thread.currentThread().interrupt();
           throw e;
@@ -181,7 +180,7 @@ final class Runner {
       CompletableFuture.allOf(releases).whenComplete((v, releaseError) -> {
         if (wasVictim(owner, e)) {
           RetryDelay delay = core.track(new RetryDelay());
-          core.timers.schedule(Backoff.after(failures), () -> delay.outcome.complete(null));
+          core.timers.schedule(Backoff.after(core.timers.random(), failures), () -> delay.outcome.complete(null));
           delay.outcome.whenComplete((ignored, closed) -> core.execute(() -> {
             if (closed == null) {
               attempt(out, work, failures + 1);

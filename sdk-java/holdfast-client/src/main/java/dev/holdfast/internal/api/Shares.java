@@ -4,7 +4,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
-import java.util.Random;
+import java.util.random.RandomGenerator;
 
 /**
  * Decides which partitions a group member stops and which it tries to acquire (HF-11.43).
@@ -31,7 +31,8 @@ final class Shares {
    * @param trying the number of its try-acquires in flight
    * @param candidates the partitions that seem to be free
    */
-  static Plan plan(int quota, List<Integer> running, int trying, Collection<Integer> candidates, Random random) {
+  static Plan plan(int quota, List<Integer> running, int trying, Collection<Integer> candidates,
+      RandomGenerator random) {
     int missing = quota - running.size() - trying;
     if (missing <= 0) {
       return new Plan(List.copyOf(running.subList(Math.min(quota, running.size()), running.size())), List.of());

@@ -67,7 +67,7 @@ interface Telemetry {
   /** Returns the OpenTelemetry hooks, or {@link #NONE} if that library is absent. */
   static Telemetry of(Config config) {
     try {
-      return OpenTelemetryHooks.of(config.openTelemetry, config.traceLockNames);
+      return OpenTelemetryHooks.of(config.platform, config.openTelemetry, config.traceLockNames);
     } catch (NoClassDefFoundError e) {
       return NONE;
     }

@@ -120,7 +120,8 @@ final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
         finish(failure.error());
       } else {
         failures++;
-        setCurrentStep(core.timers.schedule(Backoff.after(failures, failure), WatchImpl.this::openStream));
+        long delay = Backoff.after(core.timers.random(), failures, failure);
+        setCurrentStep(core.timers.schedule(delay, WatchImpl.this::openStream));
       }
     }
   }
@@ -164,7 +165,9 @@ final class WatchImpl implements Watch<LockEvent>, PendingCall<Void> {
         } else if (remaining <= 0) {
           return Optional.empty();
         } else {
-          remaining = changed.awaitNanos(remaining);
+          long startedAt = core.platform.nanoTime();
+          core.platform.await(remaining, changed::await);
+          remaining -= core.platform.nanoTime() - startedAt;
         }
       }
       item = items.poll();

@@ -29,7 +29,7 @@ final class Worker {
   private Worker(TrackedHandle tracked, HandleImpl permit, Election.Task task) {
     this.permit = permit;
     this.tracked = tracked;
-    thread = new Thread(() -> run(task), "holdfast " + tracked.handle.hold.name);
+    thread = tracked.handle.owner().core.platform.newThread(() -> run(task), "holdfast " + tracked.handle.hold.name);
   }
 
   static Worker start(TrackedHandle tracked, HandleImpl permit, Election.Task task) {

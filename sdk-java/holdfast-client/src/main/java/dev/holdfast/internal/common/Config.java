@@ -55,6 +55,9 @@ public final class Config {
   public boolean traceLockNames = true;
 
   public Clock clock = new SystemClock();
+  public Platform platform = Platform.SYSTEM;
+  /** Null selects gRPC's connections. */
+  public Network network;
   public Resolver resolver = new SystemResolver();
   /** Nanoseconds of silence after which a stream is considered dead. The server sends a message every 10 s. */
   public long streamIdleTimeout = 20_000_000_000L;
@@ -88,6 +91,8 @@ public final class Config {
     c.openTelemetry = openTelemetry;
     c.traceLockNames = traceLockNames;
     c.clock = clock;
+    c.platform = platform;
+    c.network = network;
     c.resolver = resolver;
     c.streamIdleTimeout = streamIdleTimeout;
     return c;

@@ -14,7 +14,7 @@ public final class Log {
   public static final System.Logger LOGGER = System.getLogger("dev.holdfast");
   private static final int MAX_QUEUED = 1024; // the oldest messages are dropped on overflow
   private static final Executor WRITER = new ThreadPoolExecutor(0, 1, 100, TimeUnit.MILLISECONDS,
-      new LinkedBlockingQueue<>(MAX_QUEUED), task -> ThreadTimers.daemon(task, "holdfast-log"),
+      new LinkedBlockingQueue<>(MAX_QUEUED), task -> Platform.SYSTEM.newDaemon(task, "holdfast-log"),
       new ThreadPoolExecutor.DiscardOldestPolicy());
 
   private Log() {}

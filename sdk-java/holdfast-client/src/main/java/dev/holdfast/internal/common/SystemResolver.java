@@ -37,7 +37,7 @@ final class SystemResolver implements Resolver {
 
   SystemResolver() {
     this(host -> List.of(InetAddress.getAllByName(host)),
-        Path.of(System.getProperty("jdk.net.hosts.file", "/etc/hosts")), System::nanoTime);
+        Path.of(System.getProperty("jdk.net.hosts.file", "/etc/hosts")), Platform.SYSTEM::nanoTime);
   }
 
   SystemResolver(Resolver jvm, Path hostsFile, Clock clock) {

@@ -3,26 +3,22 @@ package dev.holdfast.internal.common;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.random.RandomGenerator;
 
 /** Implements {@link Timers} with one daemon thread per client. Tasks submitted after close are dropped. */
-public final class ThreadTimers implements Timers {
+final class ThreadTimers implements Timers {
   private static final AtomicInteger COUNT = new AtomicInteger();
 
   private final ScheduledThreadPoolExecutor thread;
 
-  public ThreadTimers() {
+  ThreadTimers() {
     String name = "holdfast-" + COUNT.incrementAndGet();
-    thread = new ScheduledThreadPoolExecutor(1, task -> daemon(task, name));
+    thread = new ScheduledThreadPoolExecutor(1, task -> Platform.SYSTEM.newDaemon(task, name));
     thread.setRemoveOnCancelPolicy(true);
     thread.setExecuteExistingDelayedTasksAfterShutdownPolicy(false);
-  }
-
-  public static Thread daemon(Runnable task, String name) {
-    Thread t = new Thread(task, name);
-    t.setDaemon(true);
-    return t;
   }
 
   @Override
@@ -56,6 +52,12 @@ public final class ThreadTimers implements Timers {
     };
   }
 
+  @Override
+  public RandomGenerator random() {
+    return ThreadLocalRandom.current();
+  }
+
+  @Override
   public void close() {
     thread.shutdown();
   }

@@ -1,5 +1,7 @@
 package dev.holdfast.internal.common;
 
+import java.util.random.RandomGenerator;
+
 /** Runs the client's background tasks one at a time. Tasks must not block. */
 public interface Timers {
   /** Queues a task without a delay. It never runs inline. */
@@ -7,4 +9,10 @@ public interface Timers {
 
   /** Schedules a task after a delay. */
   Cancellable schedule(long nanos, Runnable task);
+
+  /** Returns the calling thread's source of jitter for delays. */
+  RandomGenerator random();
+
+  /** Drops the tasks that are not due yet, and all that are submitted later. */
+  void close();
 }

@@ -82,7 +82,7 @@ final class BatchErrors {
     if (ops.isEmpty()) {
       return;
     }
-    long delay = Backoff.after(ops.get(0).rejections + 1, cause);
+    long delay = Backoff.after(session.timers.random(), ops.get(0).rejections + 1, cause);
     List<Op> retries = new ArrayList<>();
     for (Op op : ops) {
       op.lastFailure = cause.error();

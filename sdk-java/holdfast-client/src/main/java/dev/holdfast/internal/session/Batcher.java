@@ -313,7 +313,7 @@ public final class Batcher {
     }
     failures++;
     backingOff = true;
-    session.timers.schedule(Backoff.after(failures, cause), () -> {
+    session.timers.schedule(Backoff.after(session.timers.random(), failures, cause), () -> {
       session.lock();
       try {
         backingOff = false;

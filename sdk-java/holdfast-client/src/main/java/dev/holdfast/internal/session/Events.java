@@ -186,7 +186,7 @@ final class Events {
         return;
       }
       int count = failures + 1;
-      setCurrentStep(session.timers.schedule(Backoff.after(count, failure), () -> {
+      setCurrentStep(session.timers.schedule(Backoff.after(session.timers.random(), count, failure), () -> {
         if (silent) { // a proxy may block streams but pass unary calls
           resendWaits(Long.MAX_VALUE);
           ageStaleOps();
@@ -360,7 +360,8 @@ final class Events {
         session.unlock();
       }
       int count = next;
-      session.timers.schedule(count == 0 ? 0 : Backoff.after(count, failure), () -> verifyLeases(count));
+      session.timers.schedule(count == 0 ? 0 : Backoff.after(session.timers.random(), count, failure),
+        () -> verifyLeases(count));
     }
 
     /** A truncated holder list is inconclusive. The grant then counts as held until its deadline. */

@@ -32,9 +32,9 @@ import java.util.Optional;
 import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import java.util.random.RandomGenerator;
 
 /**
  * A server session: its keepalive, local deadlines, holds and pending operations.
@@ -304,9 +304,9 @@ public sealed class Session permits BorrowedSession {
 
   /** Returns the jittered delay until the next renewal (HF-11.1). */
   long untilRenewal(int failures) {
-    ThreadLocalRandom random = ThreadLocalRandom.current();
+    RandomGenerator random = timers.random();
     if (failures > 0) {
-      return Math.min(Backoff.after(failures), random.nextLong(ttl / 10));
+      return Math.min(Backoff.after(random, failures), random.nextLong(ttl / 10));
     }
     lock();
     try {

@@ -2,6 +2,7 @@ package dev.holdfast.internal.transport;
 
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Cancellable;
+import dev.holdfast.internal.common.Platform;
 import io.grpc.ChannelCredentials;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -18,13 +19,16 @@ final class AuthenticatedCall implements Cancellable {
     Cancellable start(Consumer<Failure> onFailure);
   }
 
+  private final Platform platform;
   private final Credentials credentials;
   private final CallKind kind;
   private final Attempt attempt;
   private final Consumer<Failure> onFailure;
   private final CompletableFuture<Void> cancelled = new CompletableFuture<>();
 
-  AuthenticatedCall(Credentials credentials, CallKind kind, Attempt attempt, Consumer<Failure> onFailure) {
+  AuthenticatedCall(Platform platform, Credentials credentials, CallKind kind, Attempt attempt,
+      Consumer<Failure> onFailure) {
+    this.platform = platform;
     this.credentials = credentials;
     this.kind = kind;
     this.attempt = attempt;
@@ -57,10 +61,10 @@ final class AuthenticatedCall implements Cancellable {
   private void send(boolean retried) {
     String token = credentials.token(false);
     ChannelCredentials tls = credentials.tls(false);
-    long startedAt = System.nanoTime();
+    long startedAt = platform.nanoTime();
     Cancellable started = attempt.start(failure -> {
       // A call that blocked may outlive any number of credentials.
-      boolean blocked = kind.isLongRunning() && System.nanoTime() - startedAt >= MIN_BLOCKED_TIME;
+      boolean blocked = kind.isLongRunning() && platform.nanoTime() - startedAt >= MIN_BLOCKED_TIME;
       if (failure.reason() != Reason.UNAUTHENTICATED || retried && !blocked) {
         onFailure.accept(failure);
         return;

@@ -1,6 +1,6 @@
 package dev.holdfast.internal.transport;
 
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.random.RandomGenerator;
 
 /** Exponential backoff with full jitter (HF-11.7). All durations are in nanoseconds. */
 public final class Backoff {
@@ -10,23 +10,23 @@ public final class Backoff {
   private Backoff() {}
 
   /** Returns a random delay below a ceiling that is 50 ms after one failure and doubles up to 2 s. */
-  public static long after(int failures) {
-    return (long) (ThreadLocalRandom.current().nextDouble() * ceiling(failures));
+  public static long after(RandomGenerator random, int failures) {
+    return (long) (random.nextDouble() * ceiling(failures));
   }
 
   public static long ceiling(int failures) {
     return failures < 7 ? Math.min(MAX, INITIAL << Math.max(0, failures - 1)) : MAX;
   }
 
-  /** Like {@link #after(int)}, but at least the server's retry-after hint plus up to 25%. The failure may be null. */
-  public static long after(int failures, Failure failure) {
-    long wait = after(failures);
+  /** Returns such a delay, but at least the server's retry-after hint plus up to 25%. The failure may be null. */
+  public static long after(RandomGenerator random, int failures, Failure failure) {
+    long wait = after(random, failures);
     long hint = failure == null ? 0 : failure.error().retryAfter().toNanos();
-    return Math.max(wait, withJitter(hint));
+    return Math.max(wait, withJitter(random, hint));
   }
 
   /** Adds up to 25% to a delay. */
-  static long withJitter(long delay) {
-    return delay + (long) (ThreadLocalRandom.current().nextDouble() * delay / 4);
+  static long withJitter(RandomGenerator random, long delay) {
+    return delay + (long) (random.nextDouble() * delay / 4);
   }
 }

@@ -2,7 +2,7 @@ package dev.holdfast.internal.transport;
 
 import dev.holdfast.AuthToken;
 import dev.holdfast.internal.common.Cancellable;
-import dev.holdfast.internal.common.ThreadTimers;
+import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.common.Timers;
 import java.time.Duration;
 import java.time.Instant;
@@ -24,28 +24,31 @@ final class CallbackToken {
 
   volatile String token = "";
   private final Callable<AuthToken> provider;
+  private final Platform platform;
   private final Timers timers;
   private final ReentrantLock lock = new ReentrantLock();
   private Instant expiry = Instant.MIN;
   private Instant refreshAt = Instant.MIN;
-  private long startedAt = System.nanoTime() - MIN_INTERVAL;
+  private long startedAt;
   private CompletableFuture<AuthToken> pending; // completes after its result is stored; null if none is in flight
   private volatile CompletableFuture<AuthToken> call = CompletableFuture.completedFuture(null);
 
-  CallbackToken(Callable<AuthToken> provider, Timers timers) {
+  CallbackToken(Callable<AuthToken> provider, Platform platform, Timers timers) {
     this.provider = provider;
+    this.platform = platform;
     this.timers = timers;
+    startedAt = platform.nanoTime() - MIN_INTERVAL;
   }
 
   /** Starts a refresh if one is due. Returns it if the cached token is expired or rejected, and otherwise null. */
   CompletableFuture<AuthToken> refresh(String rejected) {
-    Instant now = Instant.now();
+    Instant now = platform.wallTime();
     lock.lock();
     try {
       boolean usable = !token.equals(rejected) && now.isBefore(expiry);
       if (pending == null && (!usable || !now.isBefore(refreshAt))) {
-        long delay = Math.max(0, startedAt + MIN_INTERVAL - System.nanoTime());
-        startedAt = System.nanoTime() + delay;
+        long delay = Math.max(0, startedAt + MIN_INTERVAL - platform.nanoTime());
+        startedAt = platform.nanoTime() + delay;
         CompletableFuture<AuthToken> result = new CompletableFuture<>();
         pending = result.whenComplete((fetched, e) -> store(fetched));
         call = result;
@@ -58,7 +61,7 @@ final class CallbackToken {
   }
 
   private void start(CompletableFuture<AuthToken> result) {
-    Thread thread = ThreadTimers.daemon(() -> {
+    Thread thread = platform.newDaemon(() -> {
       try {
         AuthToken fetched = provider.call();
         result.complete(new AuthToken(Credentials.parseToken("token", fetched.value()), fetched.expiry()));
@@ -78,7 +81,7 @@ final class CallbackToken {
 
   /** Records the result of a call, which is null if it failed. */
   private void store(AuthToken fetched) {
-    Instant now = Instant.now();
+    Instant now = platform.wallTime();
     lock.lock();
     try {
       pending = null;

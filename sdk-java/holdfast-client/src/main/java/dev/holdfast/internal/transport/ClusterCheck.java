@@ -144,7 +144,7 @@ public final class ClusterCheck {
       return CompletableFuture.completedFuture("");
     }
     ClientCall<GetLockRequest, GetLockResponse> call = channel
-        .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadlineAfter(timeout(), TimeUnit.NANOSECONDS));
+        .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadline(transport.deadlineAfter(timeout())));
     if (temporary) {
       probing.add(node);
       if (closed) { // close() may have missed it

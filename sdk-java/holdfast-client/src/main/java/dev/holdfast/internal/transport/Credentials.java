@@ -44,7 +44,8 @@ public final class Credentials {
   Credentials(Config config, Timers timers) {
     this.config = config;
     this.timers = timers;
-    callback = config.authTokenProvider == null ? null : new CallbackToken(config.authTokenProvider, timers);
+    callback = config.authTokenProvider == null ? null
+        : new CallbackToken(config.authTokenProvider, config.platform, timers);
     token = loadToken();
     WatchedFiles<ChannelCredentials> files = loadTlsFiles();
     tls = files == null ? fixedTls() : files::get;
@@ -78,7 +79,7 @@ public final class Credentials {
       if (fromEnv && !value.isEmpty()) {
         throw invalid(option, "cannot be combined with " + ENV_TOKEN);
       }
-      return new WatchedFiles<>(option, text -> parseToken(option, text[0]), file)::get;
+      return new WatchedFiles<>(config.platform, option, text -> parseToken(option, text[0]), file)::get;
     }
     if (value.isEmpty()) {
       return null;
@@ -109,7 +110,8 @@ public final class Credentials {
     if (files.cert() == null && files.key() != null) {
       throw invalid("tls", "a private key requires a client certificate");
     }
-    return new WatchedFiles<>("tls", pem -> Pem.credentials(pem[0], pem[1], pem[2] == null ? pem[1] : pem[2]),
+    return new WatchedFiles<>(config.platform, "tls",
+        pem -> Pem.credentials(pem[0], pem[1], pem[2] == null ? pem[1] : pem[2]),
         files.ca(), files.cert(), files.key());
   }
 

@@ -11,7 +11,6 @@ import io.grpc.Status;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -42,7 +41,7 @@ final class FailoverMonitor {
   private final Map<Object, Call> calls = new ConcurrentHashMap<>();
   private final AtomicReference<Term> term = new AtomicReference<>(Term.NONE); // the highest that is known of the node
   private final AtomicBoolean running = new AtomicBoolean();
-  private int index = ThreadLocalRandom.current().nextInt(1 << 16); // selects the witness
+  private int index; // selects the witness
   private int failures;
 
   private record Call(long started, boolean prompt, Runnable abort, BooleanSupplier awaited) {
@@ -56,6 +55,7 @@ final class FailoverMonitor {
   FailoverMonitor(Transport transport, Node node) {
     this.transport = transport;
     this.node = node;
+    index = transport.timers.random().nextInt(1 << 16);
   }
 
   /**

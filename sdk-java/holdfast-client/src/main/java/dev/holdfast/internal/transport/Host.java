@@ -2,7 +2,6 @@ package dev.holdfast.internal.transport;
 
 import dev.holdfast.internal.common.Log;
 import dev.holdfast.internal.common.Resolver;
-import dev.holdfast.internal.common.ThreadTimers;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Proxy;
@@ -31,7 +30,7 @@ final class Host {
   private static final int MAX_RUNNING_LOOKUPS = 8;
 
   final Endpoint endpoint;
-  private final Transport transport;
+  final Transport transport;
   private final Resolver resolver;
   private final ReentrantLock lock = new ReentrantLock(); // no other lock is taken under it
   private volatile List<Node> nodes;
@@ -133,7 +132,7 @@ final class Host {
     } finally {
       lock.unlock();
     }
-    ThreadTimers.daemon(() -> resolve(now, done), "holdfast-dns").start();
+    transport.config.platform.newDaemon(() -> resolve(now, done), "holdfast-dns").start();
     return done;
   }
 

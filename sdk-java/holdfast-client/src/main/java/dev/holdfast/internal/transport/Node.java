@@ -1,5 +1,6 @@
 package dev.holdfast.internal.transport;
 
+import dev.holdfast.internal.common.Network;
 import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.InsecureChannelCredentials;
@@ -114,6 +115,10 @@ public final class Node {
   }
 
   private ManagedChannel dial(ChannelCredentials tls) {
+    Network network = host.transport.config.network;
+    if (network != null) {
+      return network.dial(endpoint.toString(), address);
+    }
     // Call callbacks never block, so they can run on gRPC's event loop.
     return Channels.builder(this, endpoint.secure() ? tls : InsecureChannelCredentials.create())
         .directExecutor()

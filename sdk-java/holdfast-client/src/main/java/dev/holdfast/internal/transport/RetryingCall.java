@@ -121,7 +121,7 @@ public final class RetryingCall<Q, A> implements PendingCall<RpcClient.Response<
       if (failure.reason() == Reason.RATE_LIMITED && method == Method.OPEN_SESSION) {
         rpc.throttle().extend(failure.error().retryAfter());
       }
-      setCurrentStep(timers.schedule(Backoff.after(failures, failure), this::scheduleAttempt));
+      setCurrentStep(timers.schedule(Backoff.after(timers.random(), failures, failure), this::scheduleAttempt));
     } else {
       outcome.completeExceptionally(failure.error());
     }

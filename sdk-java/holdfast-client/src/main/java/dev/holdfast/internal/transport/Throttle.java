@@ -4,6 +4,7 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.HoldfastException.Details;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Clock;
+import dev.holdfast.internal.common.Timers;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -17,17 +18,19 @@ public final class Throttle {
   private static final long NEVER = Long.MIN_VALUE;
 
   private final Clock clock;
+  private final Timers timers;
   private final AtomicLong until = new AtomicLong(NEVER);
 
-  public Throttle(Clock clock) {
+  public Throttle(Clock clock, Timers timers) {
     this.clock = clock;
+    this.timers = timers;
   }
 
   /** Makes the pause last at least the given time, plus up to 25% of jitter. */
   public void extend(Duration pause) {
     if (pause.compareTo(Duration.ZERO) > 0) {
       long nanos = (pause.compareTo(MAX_PAUSE) < 0 ? pause : MAX_PAUSE).toNanos();
-      until.accumulateAndGet(clock.now() + Backoff.withJitter(nanos), Math::max);
+      until.accumulateAndGet(clock.now() + Backoff.withJitter(timers.random(), nanos), Math::max);
     }
   }
 

@@ -8,6 +8,7 @@ import dev.holdfast.internal.common.Clock;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Timers;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
+import io.grpc.Deadline;
 import java.util.ArrayList;
 import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
@@ -72,7 +73,7 @@ public final class Transport implements RpcClient {
     limiters.put(CallKind.READ, new Limiter(timers));
     limiters.put(CallKind.DETACHED, new Limiter(timers));
     clock = config.clock;
-    throttle = new Throttle(clock);
+    throttle = new Throttle(clock, timers);
     streamIdleTimeout = config.streamIdleTimeout;
     LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
     urls.forEach(e -> endpoints.add(Endpoint.parse(e)));
@@ -246,6 +247,10 @@ public final class Transport implements RpcClient {
       lock.unlock();
     }
     n.host.onFailure();
+  }
+
+  Deadline deadlineAfter(long nanos) {
+    return config.network == null ? Deadline.after(nanos, TimeUnit.NANOSECONDS) : config.network.deadlineAfter(nanos);
   }
 
   FailoverMonitor monitor(Node node) {
@@ -437,7 +442,7 @@ public final class Transport implements RpcClient {
 
   private <Q, A> Cancellable unary(CallKind kind, Method<Q, A> method, Q request, Callback<A> callback,
       Consumer<UnaryAttempt<Q, A>> start) {
-    return new AuthenticatedCall(credentials, kind, onFailure -> {
+    return new AuthenticatedCall(config.platform, credentials, kind, onFailure -> {
       UnaryAttempt<Q, A> attempt = new UnaryAttempt<>(this, kind, method, request, (response, failure) -> {
         if (failure == null) {
           callback.accept(response, null);
@@ -452,7 +457,7 @@ public final class Transport implements RpcClient {
 
   @Override
   public <Q, A> Cancellable stream(Method<Q, A> method, Q request, StreamListener<A> listener) {
-    return new AuthenticatedCall(credentials, CallKind.STREAM, onFailure -> {
+    return new AuthenticatedCall(config.platform, credentials, CallKind.STREAM, onFailure -> {
       StreamAttempt<Q, A> streaming = new StreamAttempt<>(this, method, request, listener, onFailure);
       streaming.start();
       return streaming;
@@ -470,10 +475,10 @@ public final class Transport implements RpcClient {
     }
     all.forEach(Node::close);
     credentials.close();
-    long until = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
+    long until = config.platform.nanoTime() + TimeUnit.SECONDS.toNanos(2);
     try {
       for (Node n : all) {
-        n.awaitClosed(Math.max(0, until - System.nanoTime()));
+        n.awaitClosed(Math.max(0, until - config.platform.nanoTime()));
       }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();

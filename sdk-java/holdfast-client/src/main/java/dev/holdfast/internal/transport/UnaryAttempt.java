@@ -11,7 +11,6 @@ import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
@@ -178,7 +177,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(tracer);
       if (budget.timeout() > 0) {
         long remaining = Math.max(1_000_000, startedAt + budget.timeout() - sentAt);
-        options = options.withDeadlineAfter(remaining, TimeUnit.NANOSECONDS);
+        options = options.withDeadline(transport.deadlineAfter(remaining));
       }
       ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
       started.start(this, transport.credentials.headers());

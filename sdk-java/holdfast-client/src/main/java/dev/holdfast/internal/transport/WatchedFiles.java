@@ -1,5 +1,6 @@
 package dev.holdfast.internal.transport;
 
+import dev.holdfast.internal.common.Platform;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -23,6 +24,7 @@ final class WatchedFiles<T> {
     T parse(String[] contents) throws IOException, GeneralSecurityException;
   }
 
+  private final Platform platform;
   private final Parser<T> parser;
   private final Path[] paths;
   private final ReentrantLock lock = new ReentrantLock();
@@ -31,7 +33,8 @@ final class WatchedFiles<T> {
   private T value;
 
   /** Loads the files, or throws INVALID_ARGUMENT for the given option. */
-  WatchedFiles(String option, Parser<T> parser, Path... paths) {
+  WatchedFiles(Platform platform, String option, Parser<T> parser, Path... paths) {
+    this.platform = platform;
     this.parser = parser;
     this.paths = paths;
     if (SECRET.matcher(Arrays.toString(paths)).find()) { // the error from opening it would reveal it
@@ -47,7 +50,7 @@ final class WatchedFiles<T> {
   T get(boolean reload) {
     lock.lock();
     try {
-      if (reload || System.nanoTime() - checkedAt >= CHECK_INTERVAL) {
+      if (reload || platform.nanoTime() - checkedAt >= CHECK_INTERVAL) {
         load();
       }
       return value;
@@ -67,7 +70,7 @@ final class WatchedFiles<T> {
   }
 
   private void load() throws IOException, GeneralSecurityException {
-    checkedAt = System.nanoTime();
+    checkedAt = platform.nanoTime();
     String[] current = new String[paths.length];
     for (int i = 0; i < paths.length; i++) {
       current[i] = paths[i] == null ? null : readText(paths[i]);

@@ -37,8 +37,10 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.PriorityQueue;
+import java.util.Random;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import java.util.random.RandomGenerator;
 
 /** Deterministic fakes for session tests: virtual time and a scripted transport. */
 public final class Fakes {
@@ -55,6 +57,7 @@ public final class Fakes {
 
     private final PriorityQueue<Task> tasks = new PriorityQueue<>((a, b) ->
         a.at != b.at ? Long.compare(a.at, b.at) : Long.compare(a.order, b.order));
+    private final Random random = new Random(1);
     private long now = 1000 * SECOND;
     private long order;
     int reads;
@@ -75,6 +78,16 @@ public final class Fakes {
       Task t = new Task(now + Math.max(0, nanos), order++, task);
       tasks.add(t);
       return () -> tasks.remove(t);
+    }
+
+    @Override
+    public RandomGenerator random() {
+      return random;
+    }
+
+    @Override
+    public void close() {
+      tasks.clear();
     }
 
     /** Dequeues the next task without running it, like a timer that has fired and can no longer be cancelled. */
@@ -135,7 +148,7 @@ public final class Fakes {
     public FakeRpcClient(VirtualTime time) {
       this.time = time;
       reads = new Limiter(time);
-      throttle = new Throttle(time);
+      throttle = new Throttle(time, time);
     }
 
     @Override

@@ -42,6 +42,7 @@ import io.grpc.protobuf.StatusProto;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
+import java.util.Random;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.stream.LongStream;
@@ -52,6 +53,8 @@ import org.junit.jupiter.api.TestFactory;
 
 /** Runs the cross-language test vectors. BreakerTest runs those for the circuit breaker. */
 class VectorsTest {
+  private final Random random = new Random(1);
+
   /** Asserts that 2,000 samples stay within the bounds and come within 5% of each. */
   private static void assertRange(LongSupplier draw, long minMs, long maxMs) {
     long[] samples = LongStream.generate(draw).limit(2000).sorted().toArray();
@@ -73,7 +76,7 @@ class VectorsTest {
     return cases("backoff.json", c -> {
       Failure failure = Failure.of(Reason.RATE_LIMITED.exception(
           new Details().retryAfter(Duration.ofMillis(number(c, "retry_after_ms")))));
-      assertRange(() -> Backoff.after((int) number(c, "failures"), failure), number(c, "min_ms"),
+      assertRange(() -> Backoff.after(random, (int) number(c, "failures"), failure), number(c, "min_ms"),
           number(c, "max_ms"));
     });
   }

@@ -12,6 +12,7 @@ import dev.holdfast.AuthToken;
 import dev.holdfast.Holdfast;
 import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.internal.common.Config;
+import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.common.Vectors;
 import dev.holdfast.internal.session.Fakes;
 import java.nio.charset.Charset;
@@ -102,7 +103,7 @@ class CredentialsTest {
       first.complete(Thread.currentThread());
       results.acquire();
       return new AuthToken("s3cret", null);
-    }, time);
+    }, Platform.SYSTEM, time);
     CompletableFuture<AuthToken> hanging = source.refresh(null);
     assertSame(hanging, source.refresh(null));
     time.advance(11 * Fakes.SECOND);

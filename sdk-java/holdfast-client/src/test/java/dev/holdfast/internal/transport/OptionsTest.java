@@ -15,22 +15,25 @@ import dev.holdfast.errors.Reason;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Random;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** Tests options, modes and backoff, none of which needs a server. */
 class OptionsTest {
+  private final Random random = new Random(1);
+
   /** HF-11.7: full jitter from 50 ms to 2 s, unless the server's retry-after hint is longer. */
   @Test
   void backoff() {
     assertEquals("[50, 100, 200, 400, 800, 1600, 2000, 2000]", Arrays.toString(
         IntStream.rangeClosed(1, 8).mapToLong(n -> Backoff.ceiling(n) / 1_000_000).toArray()));
-    assertTrue(IntStream.range(0, 1000).allMatch(i -> Backoff.after(3) < 200_000_000));
-    assertTrue(IntStream.range(0, 1000).anyMatch(i -> Backoff.after(3) < 50_000_000));
+    assertTrue(IntStream.range(0, 1000).allMatch(i -> Backoff.after(random, 3) < 200_000_000));
+    assertTrue(IntStream.range(0, 1000).anyMatch(i -> Backoff.after(random, 3) < 50_000_000));
     Failure rateLimited = Failure.of(Reason.RATE_LIMITED.exception(
         new Details().retryAfter(Duration.ofSeconds(3))));
-    long delay = Backoff.after(1, rateLimited);
+    long delay = Backoff.after(random, 1, rateLimited);
     assertTrue(delay >= 3_000_000_000L && delay <= 3_750_000_000L);
   }
 

@@ -6,6 +6,7 @@ import dev.holdfast.internal.common.Timers;
 import dev.holdfast.internal.session.Fakes;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
+import java.util.random.RandomGenerator;
 
 /** Thread-safe virtual time, for use from gRPC threads. */
 final class SharedTime implements Timers, Clock {
@@ -42,6 +43,16 @@ final class SharedTime implements Timers, Clock {
   public Cancellable schedule(long nanos, Runnable task) {
     Cancellable timer = locked(() -> time.schedule(nanos, task));
     return () -> run(timer::cancel);
+  }
+
+  @Override
+  public RandomGenerator random() {
+    return time.random();
+  }
+
+  @Override
+  public void close() {
+    run(time::close);
   }
 
   int timerCount() {
