@@ -196,6 +196,7 @@
             <propertyExpansion>sdk=${session.executionRootDirectory}</propertyExpansion>
             <sourceDirectories>
               <sourceDirectory>src/main/java</sourceDirectory>
+              <sourceDirectory>src/simulation/java</sourceDirectory>
               <sourceDirectory>src/test/java</sourceDirectory>
             </sourceDirectories>
             <excludes>module-info.java</excludes>

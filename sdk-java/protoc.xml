@@ -28,6 +28,7 @@
 
   <target name="holdfast-driver" unless="unchanged">
     <stage file="conformance/v1/driver" package="dev.holdfast.driver.gen" option="java_multiple_files = true"/>
+    <stage file="conformance/v1/script" package="dev.holdfast.driver.gen" option="java_multiple_files = true"/>
     <generate/>
   </target>
 

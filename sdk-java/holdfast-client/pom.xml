@@ -100,6 +100,19 @@
       <plugin>
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>build-helper-maven-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>add-simulation</id>
+            <goals>
+              <goal>add-test-source</goal>
+            </goals>
+            <configuration>
+              <sources>
+                <source>src/simulation/java</source>
+              </sources>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
@@ -133,8 +146,8 @@
         <configuration>
           <!-- Tests use internal packages. The consumer project covers the module path. -->
           <useModulePath>false</useModulePath>
-          <!-- ScopeTest needs a known number of workers in the common pool. -->
-          <argLine>${test.jvm.options} -Djava.util.concurrent.ForkJoinPool.common.parallelism=2</argLine>
+          <!-- ScopeTest needs a known number of workers in the common pool, and Scheduler needs java.lang. -->
+          <argLine>${test.jvm.options} -Djava.util.concurrent.ForkJoinPool.common.parallelism=2 --add-opens=java.base/java.lang=ALL-UNNAMED</argLine>
         </configuration>
       </plugin>
     </plugins>

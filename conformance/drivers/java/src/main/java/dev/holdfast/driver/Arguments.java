@@ -24,8 +24,8 @@ import java.util.List;
 final class Arguments {
   private Arguments() {}
 
-  static HoldfastClient client(Open o) throws GeneralSecurityException, IOException {
-    Holdfast.Builder b = Holdfast.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
+  static HoldfastClient client(Environment env, Open o) throws GeneralSecurityException, IOException {
+    Holdfast.Builder b = env.builder().endpoints(o.getEndpointsList().toArray(new String[0]))
         .namespace(o.getNamespace());
     b = o.getMetadata().isEmpty() ? b : b.metadata(o.getMetadata());
     b = o.hasTtlMs() ? b.ttl(Duration.ofMillis(o.getTtlMs())) : b;
@@ -37,7 +37,8 @@ final class Arguments {
     b = o.getIdentity().isEmpty() ? b : b.keyManagers(Pem.keys(o.getIdentity()));
     b = b.authToken(o.getAuthToken()).tlsFiles(path(o.getCaFile()), path(o.getCertFile()), path(o.getKeyFile()));
     b = o.getAuthTokenFile().isEmpty() ? b : b.authTokenFile(path(o.getAuthTokenFile()));
-    b = o.getAuthCallbackFile().isEmpty() ? b : b.authTokenProvider(() -> readToken(path(o.getAuthCallbackFile())));
+    b = o.getAuthCallbackFile().isEmpty() ? b
+        : b.authTokenProvider(() -> readToken(env, path(o.getAuthCallbackFile())));
     return b.build();
   }
 
@@ -45,10 +46,10 @@ final class Arguments {
     return text.isEmpty() ? null : Path.of(text);
   }
 
-  private static AuthToken readToken(Path file) throws IOException, InterruptedException {
+  private static AuthToken readToken(Environment env, Path file) throws Exception {
     String[] fields = Files.readString(file).split(" ");
     if (fields[0].equals("hang")) {
-      Thread.sleep(60_000);
+      env.after(60_000).get();
     }
     return new AuthToken(fields[0], fields[1].equals("0") ? null : Instant.ofEpochMilli(Long.parseLong(fields[1])));
   }

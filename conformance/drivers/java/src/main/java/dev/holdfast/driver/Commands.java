@@ -23,11 +23,11 @@ import dev.holdfast.driver.gen.Convert;
 import dev.holdfast.driver.gen.Driver;
 import dev.holdfast.driver.gen.Event;
 import dev.holdfast.driver.gen.EventKind;
-import dev.holdfast.driver.gen.Extra;
 import dev.holdfast.driver.gen.Proceed;
 import dev.holdfast.driver.gen.Proclaim;
 import dev.holdfast.driver.gen.Release;
 import dev.holdfast.driver.gen.Renew;
+import dev.holdfast.driver.gen.Report;
 import dev.holdfast.driver.gen.Result;
 import dev.holdfast.driver.gen.Run;
 import dev.holdfast.errors.LostException;
@@ -45,16 +45,17 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /** Executes conformance commands through the blocking API, the future-based API or a lock view. */
 final class Commands {
   final Map<String, Opened> clients = new ConcurrentHashMap<>();
   final AtomicInteger unhandled = new AtomicInteger();
-  private final Main driver;
-  private final Map<String, Held> handles = new ConcurrentHashMap<>();
+  final Map<String, Held> handles = new ConcurrentHashMap<>();
+  private final Environment env;
   private final Map<Long, CompletableFuture<Void>> cancels = new ConcurrentHashMap<>(); // completed by Cancel
   private final Map<Long, CountDownLatch> steps = new ConcurrentHashMap<>(); // released by Proceed
   private final Map<List<String>, Declaration> declarations = new ConcurrentHashMap<>(); // by client and job
@@ -63,8 +64,8 @@ final class Commands {
   private final Map<List<String>, Pool<String>> pools = new ConcurrentHashMap<>(); // by client and name
   private final Guard guard = new Guard();
 
-  Commands(Main driver) {
-    this.driver = driver;
+  Commands(Environment env) {
+    this.env = env;
   }
 
   /** A client, with one thread for each of the protocol's lines and its explicit owners by name. */
@@ -90,8 +91,28 @@ final class Commands {
     void run(Held held) throws Exception;
   }
 
+  /** Starts a command on its thread, and reports its result when it ends. */
+  void submit(Command c) {
+    register(c).execute(() -> {
+      Result.Builder result;
+      try {
+        result = execute(c);
+      } catch (Exception e) {
+        result = Rows.failure(e);
+      } finally {
+        Stream.of(cancels, steps, works).forEach(byCommand -> byCommand.remove(c.getId()));
+        Thread.interrupted(); // clears the interrupt from a late Cancel
+      }
+      env.send(Report.newBuilder().setResult(result.setCommand(c.getId())).build());
+    });
+  }
+
+  private void push(EventKind kind, Event.Builder event) {
+    env.send(Report.newBuilder().setEvent(event.setKind(kind)).build());
+  }
+
   /** Registers a command and returns its executor. A view must be unlocked on its thread. */
-  Executor register(Command c) {
+  private Executor register(Command c) {
     cancels.put(c.getId(), new CompletableFuture<>()); // before the next command is read, so that no Cancel is lost
     String handle = switch (c.getActionCase()) {
       case RELEASE -> c.getRelease().getHandle();
@@ -109,15 +130,15 @@ final class Commands {
       steps.put(c.getId(), new CountDownLatch(1));
     }
     if (c.hasWork()) {
-      works.put(c.getId(), new Works(clients.get(c.getWork().getClient()), c.getWork(), cancels.get(c.getId()),
-          row -> driver.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row))));
+      works.put(c.getId(), new Works(env, clients.get(c.getWork().getClient()), c.getWork(), cancels.get(c.getId()),
+          row -> push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row))));
     }
     boolean byThread = opened != null && !opened.async() && (c.hasAcquire() || c.hasRelease());
     if (opened == null || c.getLine().isEmpty() && !byThread) {
-      return task -> Main.daemon(task).start();
+      return env::spawn;
     }
     String line = c.getLine().isEmpty() ? "of " + handle : c.getLine();
-    Executor thread = opened.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(Main::daemon));
+    Executor thread = opened.lines.computeIfAbsent(line, l -> Executors.newSingleThreadExecutor(env::newThread));
     Acquire a = c.getAcquire();
     if (byThread && !opened.flavor.equals("lock") && c.hasAcquire() && !a.getBackground() && !a.getCampaign()
         && (a.getParent() + a.getOwner() + a.getInside()).isEmpty()) {
@@ -126,17 +147,11 @@ final class Commands {
     return thread;
   }
 
-  void unregister(Command c) {
-    cancels.remove(c.getId());
-    steps.remove(c.getId());
-    works.remove(c.getId());
-  }
-
-  Result.Builder execute(Command c) throws Exception {
+  private Result.Builder execute(Command c) throws Exception {
     Result.Builder done = Result.newBuilder();
     switch (c.getActionCase()) {
       case HELLO -> done.setDriver(hello());
-      case OPEN -> clients.put(c.getOpen().getClient(), new Opened(Arguments.client(c.getOpen()),
+      case OPEN -> clients.put(c.getOpen().getClient(), new Opened(Arguments.client(env, c.getOpen()),
           c.getOpen().getFlavor(), new ConcurrentHashMap<>(), new ConcurrentHashMap<>()));
       case CLOSE -> {
         Opened closed = clients.get(c.getClose().getClient());
@@ -158,7 +173,7 @@ final class Commands {
       }
       case WATCH -> done = Rows.watch(clients.get(c.getWatch().getClient()).client, c.getWatch(),
           cancels.get(c.getId())::thenRun,
-          row -> driver.push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row)));
+          row -> push(EventKind.EVENT_KIND_ROW, Event.newBuilder().setCommand(c.getId()).setRow(row)));
       case RUN -> done = run(c.getId(), c.getRun());
       case WORK -> works.get(c.getId()).run(call -> interruptible(c.getId(), -1, call));
       case PROCEED -> proceed(c.getProceed());
@@ -167,7 +182,7 @@ final class Commands {
           c.getFence().getRead() ? Access.READ : Access.WRITE);
       case REVOKE -> clients.get(c.getRevoke().getClient()).client.admin()
           .revokeGrant(c.getRevoke().getGrantId() + "-" + c.getRevoke().getSessionId(), "");
-      case EXTRA -> extra(done, c.getExtra());
+      case EXTRA -> done.addRows(Extras.perform(env, this, c.getExtra()));
       default -> throw new Rows.CommandException("UNSUPPORTED");
     }
     return done;
@@ -234,13 +249,13 @@ final class Commands {
       held = interruptible(c.getId(), deadline, job == null ? call : () -> job.call(call));
     }
     handles.put(a.getHandle(), held);
-    held.handle.onAtRisk(() -> driver.push(EventKind.EVENT_KIND_AT_RISK, Event.newBuilder().setHandle(a.getHandle())));
+    held.handle.onAtRisk(() -> push(EventKind.EVENT_KIND_AT_RISK, Event.newBuilder().setHandle(a.getHandle())));
     held.handle.releaseRequested().thenRun(
-        () -> driver.push(EventKind.EVENT_KIND_RELEASE_REQUESTED, Event.newBuilder().setHandle(a.getHandle())));
+        () -> push(EventKind.EVENT_KIND_RELEASE_REQUESTED, Event.newBuilder().setHandle(a.getHandle())));
     held.handle.lost().thenAccept(reason -> { // the Java SDK has one signal for both protocol events
       Event.Builder event = Event.newBuilder().setHandle(a.getHandle()).setLost(reason.toString());
-      driver.push(EventKind.EVENT_KIND_LOST, event);
-      driver.push(EventKind.EVENT_KIND_ENDED, event);
+      push(EventKind.EVENT_KIND_LOST, event);
+      push(EventKind.EVENT_KIND_ENDED, event);
     });
     return held;
   }
@@ -318,7 +333,10 @@ final class Commands {
   /** Waits for a future, aborting it on Cancel or after the deadline (in milliseconds; negative for none). */
   private <T> T await(long id, long deadline, CompletableFuture<T> future) throws Exception {
     cancels.get(id).thenRun(() -> future.cancel(true));
-    return (deadline < 0 ? future : future.orTimeout(deadline, TimeUnit.MILLISECONDS)).get();
+    if (deadline >= 0) {
+      env.after(deadline).thenRun(() -> future.completeExceptionally(new TimeoutException()));
+    }
+    return future.get();
   }
 
   /** Runs a blocking call, interrupting it on Cancel or after the deadline. */
@@ -333,7 +351,7 @@ final class Commands {
     };
     cancels.get(id).thenRun(stop);
     if (deadline >= 0) {
-      CompletableFuture.delayedExecutor(deadline, TimeUnit.MILLISECONDS).execute(stop);
+      env.after(deadline).thenRun(stop);
     }
     try {
       return call.call();
@@ -452,32 +470,11 @@ final class Commands {
     if (attempt > 1 || proceed == null || proceed.getCount() == 0) {
       return;
     }
-    driver.push(EventKind.EVENT_KIND_STEP, Event.newBuilder().setCommand(id));
+    push(EventKind.EVENT_KIND_STEP, Event.newBuilder().setCommand(id));
     try {
       proceed.await();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-    }
-  }
-
-  private void extra(Result.Builder done, Extra x) throws Exception {
-    switch (x.getName()) {
-      case "unhandled" -> done.addRows(Rows.row("count", unhandled));
-      case "virtual-threads" ->
-          done.addRows(Rows.row("done", Extras.virtualThreads(clients.get(x.getClient()).client)));
-      case "abandon" -> {
-        boolean acquired = clients.get(x.getClient()).client.lock("abandoned").acquire().isHeld();
-        System.gc();
-        done.addRows(Rows.row("acquired", acquired));
-      }
-      case "withdraw" -> done.addRows(Rows.row("campaign", Extras.withdraw(clients.get(x.getClient()).client)));
-      case "lazy" -> done.addRows(Rows.row("refused", Extras.refusesLazyResult(clients.get(x.getClient()).client)));
-      case "lock-unlock-other" -> {
-        String thrown = CompletableFuture.runAsync(handles.get(x.getHandle()).view::unlock).handle((v, e) ->
-            e == null ? "none" : (e.getCause() == null ? e : e.getCause()).getClass().getSimpleName()).get();
-        done.addRows(Rows.row("exception", thrown));
-      }
-      default -> throw new Rows.CommandException("UNSUPPORTED");
     }
   }
 }

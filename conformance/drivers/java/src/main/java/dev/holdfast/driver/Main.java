@@ -1,102 +1,82 @@
 package dev.holdfast.driver;
 
+import dev.holdfast.Holdfast;
 import dev.holdfast.driver.gen.Command;
-import dev.holdfast.driver.gen.Event;
-import dev.holdfast.driver.gen.EventKind;
 import dev.holdfast.driver.gen.Report;
-import dev.holdfast.driver.gen.Result;
-import java.io.DataInputStream;
-import java.io.EOFException;
 import java.io.IOException;
-import java.io.OutputStream;
-import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * The conformance driver for the Java SDK; see conformance/PROTOCOL.md. It uses only the public API. This class
- * handles framing, {@link Commands} executes commands, and {@link Rows} encodes results.
+ * The conformance driver for the Java SDK; see conformance/PROTOCOL.md. {@link Commands} executes commands through the
+ * public API, and {@link Rows} encodes results. With {@code --scripted}, {@link Script} replaces this environment.
  */
-public final class Main {
-  private final ReentrantLock out = new ReentrantLock();
-  private final OutputStream stdout = System.out;
+public final class Main implements Environment {
+  private final Frames frames;
   private final Commands commands = new Commands(this);
 
-  private Main() {}
+  private Main(Frames frames) {
+    this.frames = frames;
+  }
 
   public static void main(String[] args) throws IOException {
-    Main driver = new Main();
+    Frames frames = new Frames();
     System.setOut(System.err); // stdout is reserved for protocol frames
+    if (List.of(args).contains("--scripted")) {
+      Script.serve(frames);
+    } else {
+      new Main(frames).serve();
+    }
+    System.exit(0);
+  }
+
+  private void serve() throws IOException {
     Thread.setDefaultUncaughtExceptionHandler((thread, e) -> {
-      driver.commands.unhandled.incrementAndGet();
+      commands.unhandled.incrementAndGet();
       e.printStackTrace();
     });
-    driver.serve(new DataInputStream(System.in));
-    driver.shutdown();
-  }
-
-  private void serve(DataInputStream in) throws IOException {
-    while (true) {
-      int length;
-      try {
-        length = in.readInt();
-      } catch (EOFException e) {
-        return;
-      }
-      Command command = Command.parseFrom(in.readNBytes(length));
-      commands.register(command).execute(() -> execute(command));
+    for (byte[] frame = frames.read(); frame != null; frame = frames.read()) {
+      commands.submit(Command.parseFrom(frame));
     }
+    closeClients();
   }
 
-  static Thread daemon(Runnable task) {
-    Thread t = new Thread(task);
-    t.setDaemon(true);
-    return t;
-  }
-
-  private void execute(Command command) {
-    Result.Builder result;
-    try {
-      result = commands.execute(command);
-    } catch (Exception e) {
-      result = Rows.failure(e);
-    } finally {
-      commands.unregister(command);
-      Thread.interrupted(); // clears the interrupt from a late Cancel
-    }
-    send(Report.newBuilder().setResult(result.setCommand(command.getId())).build());
-  }
-
-  void push(EventKind kind, Event.Builder event) {
-    send(Report.newBuilder().setEvent(event.setKind(kind)).build());
-  }
-
-  private void send(Report report) {
-    byte[] message = report.toByteArray();
-    ByteBuffer frame = ByteBuffer.allocate(4 + message.length).putInt(message.length).put(message);
-    out.lock();
-    try {
-      stdout.write(frame.array());
-      stdout.flush();
-    } catch (IOException e) {
-      Runtime.getRuntime().halt(1); // the runner has exited
-    } finally {
-      out.unlock();
-    }
-  }
-
-  /** Closes all clients and exits. Sessions that cannot be closed within 4 s are left to expire. */
-  private void shutdown() {
+  /** Sessions that cannot be closed within 4 s are left to expire. */
+  private void closeClients() {
     CompletableFuture<?>[] closes = commands.clients.values().stream()
-        .map(c -> CompletableFuture.runAsync(c.client()::closeNow, task -> daemon(task).start()))
+        .map(c -> CompletableFuture.runAsync(c.client()::closeNow, this::spawn))
         .toArray(CompletableFuture<?>[]::new);
     try {
       CompletableFuture.allOf(closes).exceptionally(e -> null).get(4, TimeUnit.SECONDS);
     } catch (TimeoutException | InterruptedException | java.util.concurrent.ExecutionException e) {
       System.err.println("not all clients were closed: " + e);
     }
-    System.exit(0);
+  }
+
+  @Override
+  public Holdfast.Builder builder() {
+    return Holdfast.builder();
+  }
+
+  @Override
+  public Thread newThread(Runnable task) {
+    return Thread.ofPlatform().daemon().unstarted(task);
+  }
+
+  @Override
+  public CompletableFuture<Void> after(long millis) {
+    return new CompletableFuture<Void>().completeOnTimeout(null, millis, TimeUnit.MILLISECONDS);
+  }
+
+  @Override
+  public long currentTimeMillis() {
+    return System.currentTimeMillis();
+  }
+
+  @Override
+  public void send(Report report) {
+    frames.write(report.toByteArray());
   }
 }

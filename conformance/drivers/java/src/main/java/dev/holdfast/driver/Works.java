@@ -11,13 +11,13 @@ import dev.holdfast.errors.HoldfastException;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** Executes one Work command: calls a group, {@code lead} or {@code under} with a task that reports its progress. */
 final class Works {
   final Commands.Opened opened;
   final Election election; // null unless the command leads
+  private final Environment env;
   private final Work work;
   private final CompletableFuture<Void> cancel;
   private final Consumer<Row> push;
@@ -28,7 +28,8 @@ final class Works {
     void run(Callable<Void> call) throws Exception;
   }
 
-  Works(Commands.Opened opened, Work work, CompletableFuture<Void> cancel, Consumer<Row> push) {
+  Works(Environment env, Commands.Opened opened, Work work, CompletableFuture<Void> cancel, Consumer<Row> push) {
+    this.env = env;
     this.opened = opened;
     this.work = work;
     this.cancel = cancel;
@@ -80,24 +81,20 @@ final class Works {
       case WORK_KIND_GROUP -> {
         Group group = group();
         CompletableFuture<Void> member = group.runAsync(this::untilInterrupted);
-        cancel.thenRunAsync(group::close, Works::spawn);
+        cancel.thenRunAsync(group::close, env::spawn);
         yield member;
       }
       case WORK_KIND_LEAD -> {
         CompletableFuture<Void> candidate = election.leadAsync(work.getValue(), handle -> untilInterrupted(0, handle));
-        cancel.thenRunAsync(election::close, Works::spawn);
+        cancel.thenRunAsync(election::close, env::spawn);
         yield candidate;
       }
       case WORK_KIND_UNDER -> client.underAsync(work.getName(), handle -> {
         started(0, handle);
-        return CompletableFuture.runAsync(() -> untilLost(handle), Works::spawn);
+        return CompletableFuture.runAsync(() -> untilLost(handle), env::spawn);
       });
       default -> throw new Rows.CommandException("UNSUPPORTED");
     };
-  }
-
-  private static void spawn(Runnable task) {
-    Main.daemon(task).start();
   }
 
   private void untilInterrupted(int partition, Handle handle) throws InterruptedException, ExecutionException {
@@ -119,7 +116,7 @@ final class Works {
   private void started(int partition, Handle handle) {
     String inner = work.getReenter().isEmpty() ? "" : reenter();
     push.accept(Rows.row("what", "started", "partition", partition, "token", handle.token(), "time_ms",
-        System.currentTimeMillis(), "inner", inner));
+        env.currentTimeMillis(), "inner", inner));
   }
 
   private String reenter() {
@@ -135,10 +132,10 @@ final class Works {
 
   private void stopped(int partition, Handle handle, boolean signalled) {
     if (signalled) { // join ignores interrupts
-      new CompletableFuture<Void>().completeOnTimeout(null, work.getLingerMs(), TimeUnit.MILLISECONDS).join();
+      env.after(work.getLingerMs()).join();
     }
     push.accept(Rows.row("what", "stopped", "partition", partition, "token", handle.token(), "time_ms",
-        System.currentTimeMillis()));
+        env.currentTimeMillis()));
     if (!signalled && proceed.join()) {
       throw new Rows.CommandException("FAILED");
     }
