@@ -5,7 +5,7 @@
 //	clauses ROOT
 //
 // A citation is a clause number, such as HF-4.5, in a Go test file, in a file under a testdata
-// directory, in a conformance case, or in the header of a mutant.
+// directory, in a conformance case or transcript, or in the header of a mutant.
 package main
 
 import (
@@ -103,7 +103,8 @@ func list(root fs.FS) ([]string, error) {
 func isTest(path string) bool {
 	path = filepath.ToSlash(path)
 	return strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".spec.ts") ||
-		strings.Contains(path, "/testdata/") || strings.Contains(path, "conformance/cases/")
+		strings.Contains(path, "/testdata/") ||
+		strings.Contains(path, "conformance/cases/") || strings.Contains(path, "conformance/transcripts/")
 }
 
 // mentions returns the clauses cited by the files under dirs that choose accepts. For a mutant,

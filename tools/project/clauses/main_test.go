@@ -9,9 +9,10 @@ import (
 func TestClausesWithoutTestOrMutantAreListed(t *testing.T) {
 	file := func(text string) *fstest.MapFile { return &fstest.MapFile{Data: []byte(text)} }
 	root := fstest.MapFS{
-		"docs/reference/semantics.md":                   file("## 1\n- 1.1 A\n- 1.2 B, see 1.4\n- **2.3a** C\n- 4.5 D\n- 9.1 E\n"),
+		"docs/reference/semantics.md":                   file("## 1\n- 1.1 A\n- 1.2 B, see 1.4\n- **2.3a** C\n- 4.5 D\n- 9.1 E\n- 9.2 F\n"),
 		"server/internal/locktable/testdata/names.txt":  file("# HF-1.1 and HF-2.3a\n"),
 		"server/internal/locktable/table_test.go":       file("// HF-1.2\n"),
+		"conformance/transcripts/retry.yaml":            file("clauses: [HF-9.2]\n"),
 		"server/internal/locktable/table.go":            file("// HF-4.5\n"),
 		"server/test/mutants/locktable/1.1.mutant":      file("Clause: HF-1.1\n\n--- a/x\n+++ b/x\n-// HF-1.2\n"),
 		"server/test/mutants/locktable/2.3a-two.mutant": file("Clause: HF-2.3a\n"),

@@ -1,16 +1,15 @@
 // Command mutants runs mutation tests. It introduces known bugs, one at a time, into a copy of the
-// repository and verifies that a test or a conformance case detects each of them.
+// repository and verifies that a test, a conformance case or a transcript detects each of them.
 //
 //	mutants [-run REGEXP] [-check | -list] [-timeout DURATION] [-v] ROOT
 //
 // Mutants are named SUITE/NAME after their directory and file name.
 // docs/design/mutation-testing.md describes the file format. The exit status is 0 if every selected
-// mutant is killed or, with -check, still matches the source.
+// mutant is killed or, with -check, still applies to the source and names a test that exists.
 package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -29,9 +28,9 @@ type options struct {
 func main() {
 	var opts options
 	flag.StringVar(&opts.pattern, "run", "", "select mutants whose SUITE/NAME matches this regular expression")
-	flag.BoolVar(&opts.check, "check", false, "only verify that each mutant still matches the source")
+	flag.BoolVar(&opts.check, "check", false, "only verify that each mutant still applies and that its test exists")
 	flag.BoolVar(&opts.list, "list", false, "only list the mutants")
-	flag.BoolVar(&opts.verbose, "v", false, "print test output")
+	flag.BoolVar(&opts.verbose, "v", false, "print test output, and the changes of mutants whose code has been edited")
 	flag.DurationVar(&opts.timeout, "timeout", 8*time.Minute, "timeout for one Go test")
 	flag.Parse()
 	if flag.NArg() != 1 {
@@ -74,14 +73,9 @@ func run(root string, opts options) error {
 	if err != nil {
 		return err
 	}
+	tree := &tree{root: root, sources: src, commits: map[string]sources{}}
 	if opts.check {
-		var errs []error
-		for _, m := range mutants {
-			if _, err := m.apply(src); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", m.name, err))
-			}
-		}
-		return errors.Join(errs...)
+		return tree.check(ctx, mutants, opts.verbose)
 	}
 
 	dir, err := os.MkdirTemp("", "mutants")
@@ -92,6 +86,6 @@ func run(root string, opts options) error {
 	if err := copyFiles(root, dir, files); err != nil {
 		return err
 	}
-	r := &runner{root: root, dir: dir, sources: src, opts: opts}
+	r := &runner{tree: tree, dir: dir, opts: opts}
 	return r.runAll(ctx, mutants)
 }

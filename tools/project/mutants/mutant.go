@@ -11,17 +11,25 @@ import (
 
 var mutantGlobs = []string{"server/test/mutants/*/*.mutant", "conformance/mutants/*/*.mutant"}
 
+// The kinds of test.
+const (
+	goTest          = "Test"
+	conformanceCase = "Case"
+	transcript      = "Transcript"
+)
+
 // A mutant is a deliberate bug together with the test that must detect it.
 type mutant struct {
+	path   string // relative to the repository root
 	name   string // SUITE/NAME
 	suite  string // for a conformance mutant, also the name of the SDK's driver
 	breaks string
 	clause string
 	edits  []edit
 
-	// Either testDir and testPattern select Go tests, or caseID selects a conformance case.
-	testDir, testPattern string
-	caseID               string
+	// kind is the header that names the test. For goTest, test is a pattern for the package in
+	// testDir. Otherwise it is an ID.
+	kind, test, testDir string
 
 	// hangs reports that the bug causes an infinite loop, so a timeout counts as detection.
 	hangs bool
@@ -52,6 +60,7 @@ func load(root string, pattern *regexp.Regexp) ([]mutant, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
+			m.path = strings.TrimPrefix(path, root+string(filepath.Separator))
 			m.suite = filepath.Base(filepath.Dir(path))
 			m.name = m.suite + "/" + strings.TrimSuffix(filepath.Base(path), ".mutant")
 			if pattern.MatchString(m.name) {
@@ -74,18 +83,22 @@ func parse(text string) (mutant, error) {
 			m.breaks = value
 		case "Clause":
 			m.clause = value
-		case "Test":
-			m.testDir, m.testPattern, _ = strings.Cut(value, " ")
-		case "Case":
-			m.caseID = value
+		case goTest, conformanceCase, transcript:
+			if m.kind != "" {
+				return m, fmt.Errorf("header has both %q and %q", m.kind, key)
+			}
+			m.kind, m.test = key, value
+			if key == goTest {
+				m.testDir, m.test, _ = strings.Cut(value, " ")
+			}
 		case "Hangs":
 			m.hangs = value == "yes"
 		default:
 			return m, fmt.Errorf("unknown header %q", key)
 		}
 	}
-	if m.breaks == "" || m.clause == "" || (m.testPattern == "") == (m.caseID == "") {
-		return m, errors.New(`header requires "Breaks", "Clause", and either "Test: DIR PATTERN" or "Case: ID"`)
+	if m.breaks == "" || m.clause == "" || m.test == "" {
+		return m, errors.New(`header requires "Breaks", "Clause", and one of "Test: DIR PATTERN", "Case: ID" and "Transcript: ID"`)
 	}
 	for line := range strings.SplitSeq(body, "\n") {
 		switch {

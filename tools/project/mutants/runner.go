@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,27 +20,26 @@ const hangTimeout = 30 * time.Second
 
 var (
 	noCasesRan = regexp.MustCompile(`(?m)^0 passed, 0 failed`)
-	// loadError matches a Python mutant that is invalid, which the compiler catches in other languages.
-	loadError = regexp.MustCompile(`\b(Syntax|Indentation|Import|Name|Attribute)Error\b`)
+	// loadError matches an invalid mutant that no compiler has caught.
+	loadError = regexp.MustCompile(`\b(Syntax|Indentation|Import|Name|Attribute|Reference|NoSuchMethod|NoSuchField|NoClassDefFound)Error\b`)
 )
 
-// A runner tests mutants in dir, a temporary copy of root.
+// A runner tests mutants in dir, a temporary copy of the tree.
 type runner struct {
-	root, dir string
-	sources   sources
-	opts      options
+	*tree
+	dir  string
+	opts options
 }
 
 func (r *runner) runAll(ctx context.Context, mutants []mutant) error {
-	baselines := map[string]error{}
+	baselines := r.driverBaselines(ctx, mutants)
 	killed := 0
 	for _, m := range mutants {
 		start := time.Now()
-		key := fmt.Sprint(m.suite, m.testDir, m.testPattern, m.caseID, m.hangs)
-		err, ok := baselines[key]
+		err, ok := baselines[m.baselineKey()]
 		if !ok {
 			err = r.baseline(ctx, m)
-			baselines[key] = err
+			baselines[m.baselineKey()] = err
 		}
 		var failed bool
 		var output string
@@ -70,6 +71,34 @@ func (r *runner) runAll(ctx context.Context, mutants []mutant) error {
 	return nil
 }
 
+func (m mutant) baselineKey() string {
+	return fmt.Sprintln(m.suite, m.kind, m.testDir, m.test, m.hangs)
+}
+
+// driverBaselines runs each SDK's cases together, and its transcripts together, because starting a driver
+// costs more than a test. If such a run fails, its tests get no result here, and are repeated one by one.
+func (r *runner) driverBaselines(ctx context.Context, mutants []mutant) map[string]error {
+	groups := map[string][]mutant{}
+	for _, m := range mutants {
+		if m.kind != goTest && r.findTest(m) == nil {
+			groups[m.suite+m.kind] = append(groups[m.suite+m.kind], m)
+		}
+	}
+	baselines := map[string]error{}
+	for _, group := range groups {
+		var ids []string
+		for _, m := range group {
+			ids = append(ids, m.test)
+		}
+		if failed, _, err := r.runDriver(ctx, r.root, group[0], ids...); !failed && err == nil {
+			for _, m := range group {
+				baselines[m.baselineKey()] = nil
+			}
+		}
+	}
+	return baselines
+}
+
 // baseline verifies that the mutant's test exists and passes on the unmodified source.
 func (r *runner) baseline(ctx context.Context, m mutant) error {
 	failed, output, err := r.test(ctx, r.root, m)
@@ -83,43 +112,45 @@ func (r *runner) baseline(ctx context.Context, m mutant) error {
 }
 
 func (r *runner) mutateAndTest(ctx context.Context, m mutant) (failed bool, output string, err error) {
-	changed, err := m.apply(r.sources)
+	changed, err := r.mutate(ctx, m)
 	if err != nil {
 		return false, "", err
 	}
+	changed.printFollowed(m, r.opts.verbose)
 	write := func(from sources) (err error) {
-		for path := range changed {
-			err = errors.Join(err, os.WriteFile(filepath.Join(r.dir, path), []byte(from[path].text()), 0o644))
+		for path := range changed.files {
+			err = errors.Join(err, os.WriteFile(filepath.Join(r.dir, path), []byte(from[path]), 0o644))
 		}
 		return err
 	}
 	defer func() { err = errors.Join(err, write(r.sources)) }()
-	if err := write(changed); err != nil {
+	if err := write(changed.files); err != nil {
 		return false, "", err
 	}
-	if m.caseID != "" {
-		if output, err := r.exec(ctx, r.dir, filepath.Join(r.dir, "conformance/drivers", m.suite, "build")); err != nil {
+	if m.kind != goTest {
+		build := filepath.Join(r.dir, "conformance/drivers", m.suite, "build")
+		if output, err := r.exec(ctx, r.dir, build, slices.Sorted(maps.Keys(changed.files))...); err != nil {
 			return false, output, fmt.Errorf("build driver: %w", err)
 		}
 	}
 	return r.test(ctx, r.dir, m)
 }
 
-// test runs the mutant's test against the source in tree. An error means that the result is
+// test runs the mutant's test against the source in dir. An error means that the result is
 // inconclusive, for example because the code did not compile.
-func (r *runner) test(ctx context.Context, tree string, m mutant) (failed bool, output string, err error) {
-	if m.caseID != "" {
-		return r.runCase(ctx, tree, m)
+func (r *runner) test(ctx context.Context, dir string, m mutant) (failed bool, output string, err error) {
+	if m.kind != goTest {
+		return r.runDriver(ctx, dir, m, m.test)
 	}
 	timeout := r.opts.timeout
 	if m.hangs {
 		timeout = min(timeout, hangTimeout)
 	}
-	output, err = r.exec(ctx, tree, "go", "test", "-trimpath", "-vet=off", "-count=1", "-failfast",
-		"-timeout", timeout.String(), "-run", m.testPattern, "./"+m.testDir)
+	output, err = r.exec(ctx, dir, "go", "test", "-trimpath", "-vet=off", "-count=1", "-failfast",
+		"-timeout", timeout.String(), "-run", m.test, "./"+m.testDir)
 	switch {
 	case strings.Contains(output, "no tests to run"), strings.Contains(output, "no test files"):
-		return false, output, fmt.Errorf("no test matches %s", m.testPattern)
+		return false, output, fmt.Errorf("no test matches %s", m.test)
 	case err == nil:
 		return false, output, nil
 	case strings.Contains(output, "panic: test timed out") && !m.hangs:
@@ -130,30 +161,37 @@ func (r *runner) test(ctx context.Context, tree string, m mutant) (failed bool, 
 	return false, output, fmt.Errorf("go test: %w", err)
 }
 
-// runCase runs a conformance case on the smallest cluster that the case supports.
-func (r *runner) runCase(ctx context.Context, tree string, m mutant) (failed bool, output string, err error) {
-	for _, nodes := range []string{"1", "3"} {
-		output, err = r.exec(ctx, tree, filepath.Join(r.root, "bin/holdfast-conformance"), "run",
-			"--root", r.root, "--nodes", nodes, "--pairs=false", "--time-scale", "2",
-			"--cmd", m.suite+"="+filepath.Join(tree, "conformance/drivers", m.suite, "run"),
-			"--only", "^"+regexp.QuoteMeta(m.caseID)+"$")
-		switch {
-		case noCasesRan.MatchString(output):
-			continue
-		case err != nil && strings.Contains(output, "FAILED "+m.caseID) && !loadError.MatchString(output):
-			return true, output, nil
-		}
-		return false, output, err
+// runDriver runs conformance cases, on the smallest cluster that each supports, or transcripts.
+func (r *runner) runDriver(ctx context.Context, dir string, m mutant, ids ...string) (failed bool, output string, err error) {
+	var quoted []string
+	for _, id := range ids {
+		quoted = append(quoted, regexp.QuoteMeta(id))
 	}
-	return false, output, fmt.Errorf("case %s did not run", m.caseID)
+	args := []string{"transcripts", "--sdk", m.suite}
+	if m.kind == conformanceCase {
+		args = []string{"run", "--sdk", m.suite, "--binary", filepath.Join(r.root, "bin/holdfast"),
+			"--nodes", "min", "--pairs=false", "--time-scale", "2"}
+	}
+	output, err = r.exec(ctx, dir, filepath.Join(r.root, "bin/holdfast-conformance"),
+		append(args, "--only", "^("+strings.Join(quoted, "|")+")$")...)
+	if noCasesRan.MatchString(output) {
+		return false, output, fmt.Errorf("%s did not run", m.test)
+	}
+	exit, _ := errors.AsType[*exec.ExitError](err)
+	// With status 1, `run` also reports a driver that did not start.
+	if exit != nil && exit.ExitCode() == 1 && !loadError.MatchString(output) &&
+		(m.kind == transcript || strings.Contains(output, "FAILED "+m.test)) {
+		return true, output, nil
+	}
+	return false, output, err
 }
 
-func (r *runner) exec(ctx context.Context, tree, program string, args ...string) (string, error) {
+func (r *runner) exec(ctx context.Context, dir, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir = tree
-	cmd.Env = append(cmd.Environ(), "HOLDFAST_ROOT="+r.root, "GOWORK="+filepath.Join(tree, "go.work"),
-		"PYTHONPATH="+filepath.Join(tree, "sdk-python/src"))
-	if tree == r.dir {
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "HOLDFAST_ROOT="+r.root, "GOWORK="+filepath.Join(dir, "go.work"),
+		"PYTHONPATH="+filepath.Join(dir, "sdk-python/src"))
+	if dir == r.dir {
 		// Let the simulation keep trying seeds until one exposes the bug. Python must not cache
 		// bytecode, because two versions of a file can have the same size and timestamp.
 		cmd.Env = append(cmd.Env, "SIM_BUDGET="+(r.opts.timeout/2).String(), "PYTHONDONTWRITEBYTECODE=1")
