@@ -1,4 +1,4 @@
-// Package conformance embeds the conformance cases and the known-failure lists in the runner.
+// Package conformance embeds the conformance cases, the transcripts and the known-failure lists in the runner.
 package conformance
 
 import (
@@ -6,11 +6,14 @@ import (
 	"io/fs"
 )
 
-//go:embed cases known-failing
+//go:embed cases transcripts known-failing
 var files embed.FS
 
 // Cases returns the YAML case files.
 func Cases() fs.FS { return subdir("cases") }
+
+// Transcripts returns the YAML transcript files.
+func Transcripts() fs.FS { return subdir("transcripts") }
 
 // KnownFailing returns the known-failure lists, one NAME.txt per SDK.
 func KnownFailing() fs.FS { return subdir("known-failing") }

@@ -18,7 +18,7 @@ var (
 	storageClauses = []string{"6.6", "10.11", "10.12", "10.13", "10.20"}
 )
 
-// checkClauses compares the cases with the semantics document at path. It prints every citation of
+// checkClauses compares the cases and transcripts with the semantics document at path. It prints every citation of
 // an unknown clause and every uncited clause of sections 2 to 8, 10 and 11, and reports whether
 // there were none.
 func checkClauses(path string) (ok bool, err error) {
@@ -37,9 +37,13 @@ func checkClauses(path string) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	transcripts, err := scenario.Load(conformance.Transcripts())
+	if err != nil {
+		return false, err
+	}
 	cited := map[string]bool{}
 	ok = true
-	for _, c := range cases {
+	for _, c := range append(cases, transcripts...) {
 		for _, clause := range c.Clauses {
 			cited[clause] = true
 			if !slices.Contains(all, clause[len("HF-"):]) {
@@ -50,7 +54,7 @@ func checkClauses(path string) (ok bool, err error) {
 	}
 	for _, clause := range all {
 		if requiredSections.MatchString(clause) && !slices.Contains(storageClauses, clause) && !cited["HF-"+clause] {
-			fmt.Printf("HF-%s is not cited by any case\n", clause)
+			fmt.Printf("HF-%s is not cited by any case or transcript\n", clause)
 			ok = false
 		}
 	}

@@ -3,6 +3,7 @@
 //	holdfast-conformance run --sdk go,python
 //	holdfast-conformance run --cmd ./my-driver --level core
 //	holdfast-conformance run --server http://127.0.0.1:7480 --sdk go
+//	holdfast-conformance transcripts --sdk java
 //	holdfast-conformance list
 //	holdfast-conformance clauses docs/reference/semantics.md
 package main
@@ -27,11 +28,12 @@ import (
 )
 
 const usage = `Usage:
-  holdfast-conformance run [flags]    Run conformance cases
-  holdfast-conformance list [flags]   List the cases selected by the flags
-  holdfast-conformance clauses FILE   Check that the cases cover the semantics document FILE
+  holdfast-conformance transcripts [flags]   Run transcripts in virtual time, without a server
+  holdfast-conformance run [flags]           Run cases against real servers
+  holdfast-conformance list [flags]          List the cases selected by the flags
+  holdfast-conformance clauses FILE          Check that cases and transcripts cover the semantics document FILE
 
-Run "holdfast-conformance run -h" for the flags.
+Add -h to a command for its flags.
 Exit status: 0 on success, 1 if a check failed, 2 for a usage or setup error.
 `
 
@@ -40,12 +42,10 @@ func main() {
 		fmt.Fprint(os.Stderr, usage)
 		os.Exit(2)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	ok, err := runCommand(ctx, os.Args[1], os.Args[2:])
+	ok, err := runCommand(context.Background(), os.Args[1], os.Args[2:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "holdfast-conformance:", err)
-		os.Exit(2) //nolint:gocritic // the deferred stop is not needed on exit
+		os.Exit(2)
 	}
 	if !ok {
 		os.Exit(1)
@@ -55,6 +55,8 @@ func main() {
 func runCommand(ctx context.Context, name string, args []string) (ok bool, err error) {
 	switch name {
 	case "run", "list":
+		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+		defer stop()
 		o, err := parseFlags(name, args)
 		if err != nil {
 			return false, err
@@ -73,6 +75,8 @@ func runCommand(ctx context.Context, name string, args []string) (ok bool, err e
 			return true, nil
 		}
 		return o.run(ctx, cases)
+	case "transcripts":
+		return runTranscripts(args)
 	case "clauses":
 		if len(args) != 1 {
 			return false, fmt.Errorf("clauses requires one argument: the path of semantics.md")
@@ -90,14 +94,18 @@ type options struct {
 	pairs, oneFlavor                                                                    bool
 }
 
+func (o *options) addDriverFlags(f *flag.FlagSet) {
+	f.StringVar(&o.sdk, "sdk", "", "comma-separated SDKs from this repository to test: go, python, java, ts")
+	f.StringVar(&o.cmd, "cmd", "", "command that starts your own driver, as `[NAME=]COMMAND` (default name: other)")
+	f.StringVar(&o.root, "root", ".", "repository root, used to locate the server binary and the drivers")
+}
+
 func parseFlags(name string, args []string) (*options, error) {
 	o := &options{}
 	f := flag.NewFlagSet(name, flag.ExitOnError)
-	f.StringVar(&o.sdk, "sdk", "", "comma-separated SDKs from this repository to test: go, python, java, ts")
-	f.StringVar(&o.cmd, "cmd", "", "command that starts your own driver, as `[NAME=]COMMAND` (default name: other)")
+	o.addDriverFlags(f)
 	f.StringVar(&o.server, "server", "", "base `URL` of a running server to test; skips cases that disrupt servers")
 	f.StringVar(&o.binary, "binary", "", "path of the server binary (default: bin/holdfast under --root)")
-	f.StringVar(&o.root, "root", ".", "repository root, used to locate the server binary and the drivers")
 	f.StringVar(&o.level, "level", "full", "conformance level: core, standard or full")
 	f.StringVar(&o.minLevel, "min-level", "core", "skip the cases of the levels below this one")
 	f.StringVar(&o.only, "only", "", "select only cases whose ID (area/name) matches `regexp`")
@@ -165,7 +173,7 @@ func list(cases []*scenario.Case) {
 }
 
 func (o *options) run(ctx context.Context, cases []*scenario.Case) (bool, error) {
-	cfg := suite.Config{Cases: cases, SDKs: map[string][]string{}, Server: o.server, Scale: o.scale, Jobs: o.jobs,
+	cfg := suite.Config{Cases: cases, Server: o.server, Scale: o.scale, Jobs: o.jobs,
 		Pairs: o.pairs, OneFlavor: o.oneFlavor, Repeat: o.repeat, KnownFailures: map[string]suite.KnownFailures{}, Console: os.Stderr}
 	if info, err := os.Stderr.Stat(); err == nil {
 		cfg.Terminal = info.Mode()&os.ModeCharDevice != 0
@@ -206,11 +214,12 @@ func (o *options) run(ctx context.Context, cases []*scenario.Case) (bool, error)
 	return r.OK(), nil
 }
 
-// configureDrivers adds the command line and known failures of each selected driver to cfg.
-func (o *options) configureDrivers(cfg *suite.Config) error {
+// drivers returns the command line of each selected driver, by name.
+func (o *options) drivers() (map[string][]string, error) {
+	drivers := map[string][]string{}
 	for name := range strings.SplitSeq(o.sdk, ",") {
 		if name != "" {
-			cfg.SDKs[name] = []string{filepath.Join(o.root, "conformance", "drivers", name, "run")}
+			drivers[name] = []string{filepath.Join(o.root, "conformance", "drivers", name, "run")}
 		}
 	}
 	if o.cmd != "" {
@@ -218,10 +227,19 @@ func (o *options) configureDrivers(cfg *suite.Config) error {
 		if before, after, named := strings.Cut(o.cmd, "="); named && !strings.ContainsAny(before, " /") {
 			name, line = before, after
 		}
-		cfg.SDKs[name] = strings.Fields(line)
+		drivers[name] = strings.Fields(line)
 	}
-	if len(cfg.SDKs) == 0 {
-		return fmt.Errorf("no driver selected: pass --sdk or --cmd")
+	if len(drivers) == 0 {
+		return nil, fmt.Errorf("no driver selected: pass --sdk or --cmd")
+	}
+	return drivers, nil
+}
+
+// configureDrivers adds the command line and known failures of each selected driver to cfg.
+func (o *options) configureDrivers(cfg *suite.Config) error {
+	var err error
+	if cfg.SDKs, err = o.drivers(); err != nil {
+		return err
 	}
 	lists := conformance.KnownFailing()
 	if o.known != "" {

@@ -12,7 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/command"
 	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
+	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -110,8 +112,8 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 		nodes = slices.Sorted(maps.Keys(ex.env.Servers.URLs()))
 	}
 	a.link.RedirectTo(s.Opt("redirect-to"))
-	o := &pb.Open{Client: a.client, Flavor: a.variant.Flavor, Endpoints: a.link.URLs(nodes),
-		Namespace: ex.env.Namespace, Metadata: a.metadata(), TrustedHosts: commaList(s.Opt("trusted-hosts"))}
+	o := command.Open(s, a.client, a.variant.Flavor)
+	o.Endpoints, o.Namespace, o.Metadata = a.link.URLs(nodes), ex.env.Namespace, a.metadata()
 	if s.Opt("dns") != "" {
 		o.Endpoints = []string{a.link.NamedURL()}
 	}
@@ -128,15 +130,9 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 			*last = scheme + "://" + *last
 		}
 	}
-	o.TtlMs, o.CallTimeoutMs = millis(s, "ttl"), millis(s, "call-timeout")
 	if o.CallTimeoutMs == nil && ex.testCase.Sharded { // one call may have to connect to both clusters
 		timeout := uint32(ex.scaled(defaultTimeout).Milliseconds())
 		o.CallTimeoutMs = &timeout
-	}
-	o.SafetyMarginMs = millis(s, "safety-margin")
-	if text := s.Opt("follow-leader"); text != "" {
-		follow := text == "true"
-		o.FollowLeader = &follow
 	}
 	if tlsSetup := a.link.TLS; tlsSetup != nil {
 		o.Authority, o.Identity = tlsSetup.CA, tlsSetup.Identity
@@ -161,8 +157,7 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 // closeClient closes an actor's client. If the step expects "pending", the actor stays in use, and its
 // handles must not be lost.
 func (ex *execution) closeClient(a *actor, s *scenario.Step) error {
-	c := &pb.Command{Action: &pb.Command_Close{Close: &pb.Close{Client: a.client,
-		TimeoutMs: millis(s, "timeout"), Release: s.Opt("release") != ""}}}
+	c := command.Close(s, a.client)
 	if w := s.Want[0]; w.Outcome == "pending" {
 		v := ex.newValue(a, s)
 		v.pending = a.driver.Send(c)
@@ -208,27 +203,6 @@ func (ex *execution) expectLosses(a *actor) {
 	}
 }
 
-func commaList(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
-}
-
-func millis(s *scenario.Step, name string) *uint32 {
-	text, ok := s.Opts[name]
-	if !ok {
-		return nil
-	}
-	n := uint32(scenario.Duration(text).Milliseconds())
-	return &n
-}
-
-// threadName qualifies a logical thread's name, since concurrent cases share a driver.
-func (ex *execution) threadName(a *actor, thread string) string {
-	if thread == "" {
-		return ""
-	}
-	return a.client + "@" + thread
-}
-
 // awaitOrBind waits for the result of a command or, if the step expects "pending" or "queued",
 // binds the command to a variable for a later await.
 func (ex *execution) awaitOrBind(a *actor, v *value, s *scenario.Step, offset int) error {
@@ -265,7 +239,7 @@ func (ex *execution) awaitQueued(a *actor, v *value, offset int) error {
 		if r.GetReason() == "UNSUPPORTED" {
 			return UnsupportedError{a.variant}
 		}
-		return fmt.Errorf("got %s, want the request to be queued", resultText(r))
+		return fmt.Errorf("got %s, want the request to be queued", match.ResultText(r))
 	default:
 	}
 	if e == nil {
@@ -291,9 +265,9 @@ func (ex *execution) awaitResult(v *value, wants []scenario.Want) error {
 	}
 	r, at := v.pending.Result()
 	if at.Sub(v.pending.SentAt) > timeout {
-		return fmt.Errorf("no result within %s: got %s after %s", timeout, resultText(r), round(at.Sub(v.pending.SentAt)))
+		return fmt.Errorf("no result within %s: got %s after %s", timeout, match.ResultText(r), round(at.Sub(v.pending.SentAt)))
 	}
-	ex.logf("    %s of %s: %s", v.step.Verb, v.actor.name, resultText(r))
+	ex.logf("    %s of %s: %s", v.step.Verb, v.actor.name, match.ResultText(r))
 	if r.GetHandle() != nil {
 		ex.updateHandle(v, r.GetHandle())
 	}
@@ -326,23 +300,12 @@ func (ex *execution) handleStep(a *actor, s *scenario.Step) error {
 	if h.actor != a {
 		return fmt.Errorf("%s belongs to %s", s.Args[0], h.actor.name)
 	}
-	c := &pb.Command{Line: ex.threadName(a, h.thread)}
-	switch s.Verb {
-	case "release", "resign":
+	if s.Verb == "release" || s.Verb == "resign" {
 		ex.mu.Lock()
 		h.lossExpected = true
 		ex.mu.Unlock()
-		c.Action = &pb.Command_Release{Release: &pb.Release{Handle: h.handle, Resign: s.Verb == "resign",
-			DeadlineMs: millis(s, "deadline")}}
-	case "renew":
-		c.Action = &pb.Command_Renew{Renew: &pb.Renew{Handle: h.handle, LeaseMs: millis(s, "lease"), MinHoldMs: millis(s, "min-hold")}}
-	case "convert", "drop":
-		convert := &pb.Convert{Handle: h.handle, Name: s.Args[1], WaitMs: millis(s, "wait")}
-		if s.Verb == "convert" {
-			convert.Mode = s.Args[2]
-		}
-		c.Action = &pb.Command_Convert{Convert: convert}
 	}
+	c := command.OnHandle(s, h.handle, command.Line(a.client, h.thread))
 	offset := ex.history.Len()
 	v := &value{actor: a, thread: h.thread, step: s, handle: h.handle, changed: make(chan struct{})}
 	v.pending = a.driver.Send(c)
@@ -361,7 +324,7 @@ func (ex *execution) fetchHandle(v *value) (*pb.Handle, error) {
 		return nil, err
 	}
 	if r.GetHandle() == nil {
-		return nil, errors.New("result of Check has no handle: " + resultText(r))
+		return nil, errors.New("result of Check has no handle: " + match.ResultText(r))
 	}
 	return r.GetHandle(), nil
 }
@@ -375,54 +338,28 @@ func (ex *execution) check(s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	ex.logf("    %s", handleText(h))
+	ex.logf("    %s", match.HandleText(h))
 	ex.updateHandle(v, h)
-	w := s.Want[0]
-	conds := maps.Clone(w.Conds)
-	switch {
-	case w.Outcome == "held" && !h.GetHeld(), w.Outcome == "lost" && (h.GetHeld() || h.GetLost() == ""),
-		w.Outcome == "released" && (h.GetHeld() || h.GetLost() != ""):
-		return fmt.Errorf("handle is %s; want %s", handleText(h), w.Outcome)
-	case w.Outcome == "lost":
+	if s.Want[0].Outcome == "lost" {
 		v.lossExpected = true
-		if want := conds["reason"]; want != "" && want != h.GetLost() {
-			return fmt.Errorf("handle is %s; want loss reason %s", handleText(h), want)
-		}
-		delete(conds, "reason")
 	}
-	return ex.checkConditions(&pb.Result{Handle: h}, conds)
+	return match.Handle(h, s.Want[0], ex.resolve)
 }
 
 func (ex *execution) read(a *actor, s *scenario.Step) error {
-	kinds := map[string]pb.LookKind{"lock": pb.LookKind_LOOK_KIND_LOCK, "locks": pb.LookKind_LOOK_KIND_LOCKS,
-		"sessions": pb.LookKind_LOOK_KIND_SESSIONS, "explain": pb.LookKind_LOOK_KIND_EXPLAIN,
-		"leader": pb.LookKind_LOOK_KIND_LEADER, "session": pb.LookKind_LOOK_KIND_SESSION, "candidates": pb.LookKind_LOOK_KIND_CANDIDATES}
-	l := &pb.Look{Client: a.client, Kind: kinds[s.Args[0]], Stale: s.Opt("stale") != ""}
-	if l.GetKind() == 0 {
-		return fmt.Errorf("unknown read type %q: must be one of %s", s.Args[0], strings.Join(slices.Sorted(maps.Keys(kinds)), ", "))
+	l, err := command.Look(s, a.client)
+	if err != nil {
+		return err
 	}
-	if len(s.Args) > 1 {
-		l.Name = s.Args[1]
-	}
-	if text := s.Opt("page"); text != "" {
-		n, _ := strconv.Atoi(text)
-		size := uint32(n)
-		l.PageSize = &size
-	}
-	times, _ := strconv.Atoi(s.Opt("times"))
 	start := time.Now()
-	results, err := ex.readConcurrently(a, l, max(1, times))
+	results, err := ex.readConcurrently(a, l, max(1, s.Int("times")))
 	if err != nil {
 		return err
 	}
 	took := time.Since(start)
-	ex.logf("    %s", resultText(results[0]))
+	ex.logf("    %s", match.ResultText(results[0]))
 	for _, r := range results {
-		err := ex.checkResult(a, r, took, s.Want)
-		if err == nil && isRowType(s.Want[0].Outcome) {
-			err = ex.checkRows(r.GetRows(), s.Want)
-		}
-		if err != nil {
+		if err := ex.checkResult(a, r, took, s.Want); err != nil {
 			return err
 		}
 	}
@@ -470,9 +407,6 @@ func (ex *execution) extra(a *actor, s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	ex.logf("    %s", resultText(r))
-	if err := ex.checkResult(a, r, 0, s.Want); err != nil || s.Want[0].Outcome != "row" {
-		return err
-	}
-	return ex.checkRows(r.GetRows(), s.Want)
+	ex.logf("    %s", match.ResultText(r))
+	return ex.checkResult(a, r, 0, s.Want)
 }

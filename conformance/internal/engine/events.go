@@ -7,29 +7,21 @@ import (
 	"maps"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/command"
+	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 )
 
 // watch starts a lock watch or an election observer.
 func (ex *execution) watch(a *actor, s *scenario.Step) error {
-	w := &pb.Watch{Client: a.client, Kind: pb.WatchKind_WATCH_KIND_LOCKS}
-	if s.Verb == "observe" {
-		w.Kind = pb.WatchKind_WATCH_KIND_LEADERS
-	}
-	if len(s.Args) > 0 {
-		w.Name = s.Args[0]
-	}
-	if text := s.Opt("cursor"); text != "" {
-		cursor, err := ex.resolve("cursor", text)
-		if err != nil {
-			return err
-		}
-		w.Cursor = cursor[0]
+	cursor, err := ex.resolve("cursor", s.Opt("cursor"))
+	if err != nil {
+		return err
 	}
 	v := ex.newValue(a, s)
 	ex.bind(s.Want[0].Bind, v)
-	v.pending = a.driver.SendWith(&pb.Command{Action: &pb.Command_Watch{Watch: w}}, v.addEvent)
+	v.pending = a.driver.SendWith(command.Watch(s, a.client, cursor[0]), v.addEvent)
 	if s.Verb == "observe" {
 		return nil
 	}
@@ -43,13 +35,9 @@ func (ex *execution) watch(a *actor, s *scenario.Step) error {
 }
 
 func (ex *execution) startRunHelper(a *actor, s *scenario.Step) error {
-	r := &pb.Run{Client: a.client}
-	for _, name := range s.Args {
-		r.Claims = append(r.Claims, claimOf(name))
-	}
 	v := ex.newValue(a, s)
 	ex.bind(s.Want[0].Bind, v)
-	v.pending = a.driver.SendWith(&pb.Command{Line: ex.threadName(a, s.Thread), Action: &pb.Command_Run{Run: r}}, v.addEvent)
+	v.pending = a.driver.SendWith(command.Run(s, a.client), v.addEvent)
 	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(defaultTimeout))
 	defer cancel()
 	go func() {
@@ -64,7 +52,7 @@ func (ex *execution) startRunHelper(a *actor, s *scenario.Step) error {
 		if r.GetReason() == "UNSUPPORTED" {
 			return UnsupportedError{a.variant}
 		}
-		return fmt.Errorf("no STEP event from the Run command: %s", resultText(r))
+		return fmt.Errorf("no STEP event from the Run command: %s", match.ResultText(r))
 	}
 	return nil
 }
@@ -92,9 +80,9 @@ func (ex *execution) expectEvent(s *scenario.Step) error {
 	var e *receivedEvent
 	for range max(1, w.Count) {
 		e = v.awaitEvent(ctx, func(e *pb.Event) bool {
-			var match bool
-			match, failure = ex.matchEvent(e, w)
-			return match || failure != nil
+			var matched bool
+			matched, failure = match.Event(e, w, ex.resolve)
+			return matched || failure != nil
 		})
 		if e == nil || failure != nil {
 			break
@@ -106,7 +94,7 @@ func (ex *execution) expectEvent(s *scenario.Step) error {
 	case e == nil && v.result().GetReason() == "UNSUPPORTED":
 		return UnsupportedError{v.actor.variant}
 	case e == nil && v.result() != nil && v.state == nil:
-		return fmt.Errorf("the stream ended with %s; received%s", resultText(v.result()), v.eventsText())
+		return fmt.Errorf("the stream ended with %s; received%s", match.ResultText(v.result()), v.eventsText())
 	case e == nil && v.pending != nil && v.state == nil:
 		return fmt.Errorf("no matching event within %s; received%s", timeout, v.eventsText())
 	case e == nil:
@@ -120,7 +108,7 @@ func (ex *execution) expectEvent(s *scenario.Step) error {
 			return fmt.Errorf("loss reason = %q, want %q", e.GetLost(), want)
 		}
 	}
-	if err := ex.checkRows(v.consumedRows(), s.Want[1:]); err != nil {
+	if err := match.Rows(v.consumedRows(), s.Want[1:], ex.resolve); err != nil {
 		return err
 	}
 	if w.Bind != "" {
@@ -161,22 +149,6 @@ func (v *value) consumedRows() []*pb.Row {
 	return rows
 }
 
-func (ex *execution) matchEvent(e *pb.Event, w scenario.Want) (bool, error) {
-	switch e.GetKind() {
-	case pb.EventKind_EVENT_KIND_LOST:
-		return w.Outcome == "lost", nil
-	case pb.EventKind_EVENT_KIND_AT_RISK:
-		return w.Outcome == "at-risk", nil
-	case pb.EventKind_EVENT_KIND_RELEASE_REQUESTED:
-		return w.Outcome == "release-requested", nil
-	case pb.EventKind_EVENT_KIND_ENDED:
-		return w.Outcome == "ended", nil
-	case pb.EventKind_EVENT_KIND_ROW:
-		return ex.matchRow(e.GetRow(), w)
-	}
-	return false, nil
-}
-
 func (v *value) eventsText() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -185,7 +157,7 @@ func (v *value) eventsText() string {
 		if i == 0 {
 			text = ":"
 		}
-		text += "\n            " + rowText(e.GetRow())
+		text += "\n            " + match.RowText(e.GetRow())
 	}
 	return text
 }

@@ -5,28 +5,22 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/command"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
 // flood sends many concurrent acquires, for distinct names or for the same one.
 func (ex *execution) flood(a *actor, s *scenario.Step) error {
-	n, base := 0, s.Args[1]
-	if _, err := fmt.Sscan(s.Args[0], &n); err != nil || n < 1 {
-		return fmt.Errorf("flood count %q is not a positive integer", s.Args[0])
+	steps, err := command.Flood(s)
+	if err != nil {
+		return err
 	}
-	all := make([]*value, n)
+	all := make([]*value, len(steps))
 	offset := ex.history.Len()
-	for i := range all {
-		step := *s
-		step.Args = []string{base}
-		if s.Opt("same") == "" {
-			step.Args = []string{fmt.Sprintf("%s/%d", base, i+1)}
-		}
-		step.Want = []scenario.Want{{Outcome: "pending"}}
-		step.Verb = "acquire"
-		all[i] = ex.newValue(a, &step)
-		if err := ex.sendAcquire(a, all[i], &step); err != nil {
+	for i, step := range steps {
+		all[i] = ex.newValue(a, step)
+		if err := ex.sendAcquire(a, all[i], step); err != nil {
 			return err
 		}
 	}
@@ -35,7 +29,7 @@ func (ex *execution) flood(a *actor, s *scenario.Step) error {
 		return nil
 	}
 	if want.Outcome == "queued" {
-		return ex.awaitQueuedCount(a, offset, n)
+		return ex.awaitQueuedCount(a, offset, len(steps))
 	}
 	for _, v := range all {
 		if err := ex.awaitResult(v, []scenario.Want{{Outcome: "granted", Conds: want.Conds}}); err != nil {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/checker"
+	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -110,7 +111,7 @@ func (ex *execution) finish() error {
 		case err != nil:
 			errs = append(errs, fmt.Errorf("closing %s: %w", name, err))
 		case r.GetReason() != "":
-			errs = append(errs, fmt.Errorf("closing %s: %s", name, resultText(r)))
+			errs = append(errs, fmt.Errorf("closing %s: %s", name, match.ResultText(r)))
 		}
 	}
 	if err := ex.catchUp(); err != nil {
@@ -269,7 +270,7 @@ func (ex *execution) checkNoSessionsLeft() error {
 		case err == nil && len(rows) == 0:
 			return nil
 		case err == nil:
-			failure = fmt.Errorf("sessions remain after all clients were closed:\n%s", rowsText(rows))
+			failure = fmt.Errorf("sessions remain after all clients were closed:\n%s", match.RowsText(rows))
 		case failure == nil:
 			failure = fmt.Errorf("cannot list remaining sessions: %w", err)
 		}

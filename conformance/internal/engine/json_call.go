@@ -15,6 +15,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -52,7 +53,7 @@ func (ex *execution) callServer(s *scenario.Step) error {
 	}
 	v := &value{json: resp, changed: make(chan struct{})}
 	for path, text := range w.Conds {
-		if isTimeBound(path) {
+		if match.IsTimeBound(path) {
 			continue
 		}
 		want, err := ex.resolve(path, text)

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
@@ -84,7 +85,7 @@ func (ex *execution) expectBlocked(s *scenario.Step) error {
 	select {
 	case <-v.pending.Done():
 		r, _ := v.pending.Result()
-		return fmt.Errorf("command completed unexpectedly: %s", resultText(r))
+		return fmt.Errorf("command completed unexpectedly: %s", match.ResultText(r))
 	case <-time.After(scenario.Duration(s.Opt("during"))):
 		return nil
 	}
@@ -99,7 +100,7 @@ func (ex *execution) expectNoEvent(s *scenario.Step) error {
 	ctx, cancel := context.WithTimeout(ex.ctx, scenario.Duration(s.Opt("during")))
 	defer cancel()
 	want := scenario.Want{Outcome: s.Args[0]}
-	if e := v.awaitEvent(ctx, func(e *pb.Event) bool { match, _ := ex.matchEvent(e, want); return match }); e != nil {
+	if e := v.awaitEvent(ctx, func(e *pb.Event) bool { matched, _ := match.Event(e, want, ex.resolve); return matched }); e != nil {
 		return fmt.Errorf("unexpected event %s into the case (loss reason: %q)", round(e.at.Sub(ex.start)), e.GetLost())
 	}
 	return nil
@@ -116,7 +117,7 @@ func (ex *execution) awaitServerState(s *scenario.Step) error {
 	for {
 		rows, err := ex.serverRows(ctx, s.Args)
 		if err == nil {
-			err = ex.checkRows(rows, s.Want)
+			err = match.Rows(rows, s.Want, ex.resolve)
 		}
 		if err == nil {
 			return nil
@@ -162,27 +163,7 @@ func (ex *execution) expect(s *scenario.Step) error {
 		}
 		sides[i] = values[0]
 	}
-	left, err1 := strconv.ParseInt(sides[0], 10, 64)
-	right, err2 := strconv.ParseInt(sides[1], 10, 64)
-	var ok bool
-	switch {
-	case s.Args[1] == "=":
-		ok = sides[0] == sides[1]
-	case s.Args[1] == "!=":
-		ok = sides[0] != sides[1]
-	case err1 != nil || err2 != nil:
-		return fmt.Errorf("%q and %q must both be integers", sides[0], sides[1])
-	case s.Args[1] == "<":
-		ok = left < right
-	case s.Args[1] == ">":
-		ok = left > right
-	default:
-		return fmt.Errorf("unknown operator %q: must be one of = != < >", s.Args[1])
-	}
-	if !ok {
-		return fmt.Errorf("%s %s %s is false", sides[0], s.Args[1], sides[1])
-	}
-	return nil
+	return match.Compare(sides[0], s.Args[1], sides[1])
 }
 
 func (ex *execution) setVariable(s *scenario.Step) error {
@@ -319,7 +300,7 @@ func (ex *execution) selectNodes(target string) ([]*servers.Node, error) {
 // nodeNames expands a comma-separated list of node names, "leader" and "followers". It returns nil
 // for an empty list.
 func (ex *execution) nodeNames(option string) (names []string, _ error) {
-	for _, name := range commaList(option) {
+	for _, name := range scenario.List(option) {
 		if name != "leader" && name != "followers" {
 			names = append(names, name)
 			continue

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -23,9 +24,9 @@ func (ex *execution) warmUp(a *actor) error {
 		case r.GetReason() == "" && len(r.GetRows()) == 1:
 			return ex.endOtherSessions(a, r.GetRows()[0].GetCells()["session"])
 		case !r.GetFailure().GetUnavailable() || time.Now().After(deadline):
-			return fmt.Errorf("cannot open a session: %s", resultText(r))
+			return fmt.Errorf("cannot open a session: %s", match.ResultText(r))
 		}
-		ex.logf("    %s", resultText(r))
+		ex.logf("    %s", match.ResultText(r))
 	}
 }
 

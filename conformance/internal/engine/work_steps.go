@@ -6,13 +6,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/command"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
-
-var workKinds = map[string]pb.WorkKind{"group": pb.WorkKind_WORK_KIND_GROUP, "lead": pb.WorkKind_WORK_KIND_LEAD,
-	"under": pb.WorkKind_WORK_KIND_UNDER}
 
 // startWork executes a group, lead or under step.
 func (ex *execution) startWork(a *actor, s *scenario.Step) error {
@@ -20,18 +18,13 @@ func (ex *execution) startWork(a *actor, s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	w := &pb.Work{Client: a.client, Kind: workKinds[s.Verb], Name: name, Value: s.Opt("meta"), Reenter: s.Opt("reenter"),
-		LingerMs: uint32(scenario.Duration(s.Opt("linger")).Milliseconds())}
-	if s.Verb == "group" {
-		partitions, err := strconv.ParseUint(s.Args[1], 10, 32)
-		if err != nil {
-			return err
-		}
-		w.Partitions = uint32(partitions)
+	c, err := command.Work(s, a.client, name)
+	if err != nil {
+		return err
 	}
 	v := ex.newValue(a, s)
 	offset := ex.history.Len()
-	v.pending = a.driver.SendWith(&pb.Command{Action: &pb.Command_Work{Work: w}}, func(e *pb.Event) {
+	v.pending = a.driver.SendWith(c, func(e *pb.Event) {
 		if s.Verb != "under" { // functions under one grant do not exclude each other
 			ex.functions.Record(a.name, name, e.GetRow())
 		}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/operation"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
@@ -40,11 +41,6 @@ func (o Op) String() string {
 	}
 	return text
 }
-
-var kindByMethod = map[string]string{"OpenSession": "open", "RenewSession": "keep-alive", "CloseSession": "close",
-	"Events": "events", "WatchLocks": "watch", "GetLock": "read", "ListLocks": "read", "ListSessions": "read",
-	"ExplainWait": "read", "Acquire": "acquire", "Release": "release", "Convert": "convert", "Renew": "renew",
-	"Cancel": "cancel", "GetStatus": "read", "ListDeadlocks": "read", "RevokeGrant": "revoke", "AwaitLeader": "await-leader"}
 
 // bodyCodec describes how messages are encoded in an HTTP body.
 type bodyCodec struct {
@@ -120,24 +116,11 @@ func unzip(raw []byte) ([]byte, error) {
 
 // opsOf lists the operations of a request.
 func opsOf(method string, request proto.Message) []Op {
-	if e, ok := request.(*v1.ExecuteRequest); ok {
-		var ops []Op
-		for _, o := range e.GetOperations() {
-			m := o.ProtoReflect()
-			if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil {
-				ops = append(ops, opOf(string(f.Name()), m.Get(f).Message().Interface()))
-			}
-		}
-		return ops
+	var ops []Op
+	for _, o := range operation.Split(method, request) {
+		ops = append(ops, opOf(o.Kind, o.Request))
 	}
-	if r, ok := request.(*v1.GetLockRequest); ok && r.GetName() == "holdfast/cluster-id" { // HF-11.13
-		return []Op{{Kind: "identify"}}
-	}
-	kind := kindByMethod[method]
-	if kind == "" {
-		kind = strings.ToLower(method)
-	}
-	return []Op{opOf(kind, request)}
+	return ops
 }
 
 func opOf(kind string, m any) Op {

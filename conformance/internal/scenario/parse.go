@@ -14,7 +14,7 @@ import (
 var actorPrefix = regexp.MustCompile(`^([A-Z])(?:@([a-z0-9]+))?:$`)
 
 // parseStep parses "[ACTOR[@THREAD]:] VERB ARGS... [-> EXPECTATIONS]".
-func parseStep(text string) (*Step, error) {
+func (verbs language) parseStep(text string) (*Step, error) {
 	words, err := tokenize(text)
 	if err != nil {
 		return nil, err
@@ -31,7 +31,7 @@ func parseStep(text string) (*Step, error) {
 	s.Verb = left[0]
 	v, known := verbs[s.Verb]
 	if !known {
-		return nil, fmt.Errorf("unknown verb %q: must be one of %s", s.Verb, strings.Join(knownVerbs(s.Actor != ""), ", "))
+		return nil, fmt.Errorf("unknown verb %q: must be one of %s", s.Verb, strings.Join(verbs.knownVerbs(s.Actor != ""), ", "))
 	}
 	if v.actor != (s.Actor != "") {
 		if v.actor {
@@ -76,7 +76,7 @@ func parseStep(text string) (*Step, error) {
 
 var optionName = regexp.MustCompile(`^[a-z][a-z_-]*$`)
 
-func knownVerbs(actor bool) []string {
+func (verbs language) knownVerbs(actor bool) []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(verbs)) {
 		if verbs[name].actor == actor {

@@ -1,11 +1,11 @@
-// Package scenario parses conformance cases. A case is a YAML list of steps, one per line:
+// Package scenario parses conformance cases and transcripts. Each is a YAML list of steps, one per line:
 //
 //	A: acquire orders/42 -> granted $a
 //	B: try orders/42 -> HELD
 //	pause A
 //
-// CASES.md documents the language and verbs.go defines it. Syntax errors are reported with file and
-// line before any case runs.
+// CASES.md and TRANSCRIPTS.md document the two languages, and verbs.go and transcript_verbs.go define them.
+// Syntax errors are reported with file and line before anything runs.
 package scenario
 
 import (
@@ -49,6 +49,9 @@ type Case struct {
 // ID returns "area/name" with spaces replaced by hyphens. Filters and reports use it.
 func (c *Case) ID() string { return c.Area + "/" + strings.ReplaceAll(c.Name, " ", "-") }
 
+// Allows reports whether the case violates an invariant on purpose.
+func (c *Case) Allows(violation string) bool { return slices.Contains(c.Allow, violation) }
+
 // Step is one line of a scenario.
 type Step struct {
 	Line   int
@@ -73,6 +76,20 @@ type Want struct {
 // Opt returns the value of an option, or "" if it is not set.
 func (s *Step) Opt(name string) string { return s.Opts[name] }
 
+// Int returns the value of an integer option, or 0 if it is not set.
+func (s *Step) Int(name string) int {
+	n, _ := strconv.Atoi(s.Opts[name]) // the parser has validated it
+	return n
+}
+
+// List returns the elements of an option that is a comma-separated list.
+func (s *Step) List(name string) []string { return List(s.Opts[name]) }
+
+// List splits a comma-separated list.
+func List(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+}
+
 // hasRealTimeLimit reports whether a slow machine can fail the step, or later ones, at any time scale.
 func (s *Step) hasRealTimeLimit() bool {
 	return s.Opt("ttl") != "" || s.Opt("call-timeout") != "" || s.Opt("lease") != "" || s.Opt("max-hold") != "" || s.Verb == "under" ||
@@ -80,8 +97,9 @@ func (s *Step) hasRealTimeLimit() bool {
 }
 
 type file struct {
-	Area  string     `yaml:"area"`
-	Cases []yamlCase `yaml:"cases"`
+	Area        string     `yaml:"area"`
+	Cases       []yamlCase `yaml:"cases"`
+	Transcripts []yamlCase `yaml:"transcripts"`
 }
 
 type yamlCase struct {
@@ -127,7 +145,7 @@ func Load(dir fs.FS) ([]*Case, error) {
 	return all, nil
 }
 
-// Parse parses one case file. The name is used in error messages.
+// Parse parses one file of cases or transcripts. The name is used in error messages.
 func Parse(name string, text []byte) ([]*Case, error) {
 	var f file
 	d := yaml.NewDecoder(strings.NewReader(string(text)))
@@ -138,9 +156,16 @@ func Parse(name string, text []byte) ([]*Case, error) {
 	if f.Area == "" {
 		return nil, fmt.Errorf("%s: missing area", name)
 	}
+	if len(f.Cases) > 0 && len(f.Transcripts) > 0 {
+		return nil, fmt.Errorf("%s: has both cases and transcripts", name)
+	}
+	list, language := f.Cases, verbs
+	if len(f.Transcripts) > 0 {
+		list, language = f.Transcripts, transcriptVerbs
+	}
 	var cases []*Case
-	for _, y := range f.Cases {
-		c, err := compile(name, f.Area, y)
+	for _, y := range list {
+		c, err := compile(name, f.Area, y, language)
 		if err != nil {
 			return nil, err
 		}
@@ -153,7 +178,7 @@ var actorName = regexp.MustCompile(`^[A-Z]$`)
 
 var clause = regexp.MustCompile(`^HF-\d+\.\d+[a-z]?$`)
 
-func compile(name, area string, y yamlCase) (*Case, error) {
+func compile(name, area string, y yamlCase, verbs language) (*Case, error) {
 	c := &Case{File: name, Line: y.Steps.Line, Area: area, Name: y.Name, Clauses: y.Clauses, Level: y.Level,
 		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow, Secure: y.Secure, Sharded: y.Sharded, Alone: y.Alone}
 	if c.Secure {
@@ -184,7 +209,7 @@ func compile(name, area string, y yamlCase) (*Case, error) {
 		if err != nil {
 			return nil, errorf(node.Line, "%v", err)
 		}
-		s, err := parseStep(text)
+		s, err := verbs.parseStep(text)
 		if err != nil {
 			return nil, errorf(node.Line, "%s: %v", text, err)
 		}
@@ -237,7 +262,7 @@ func stepText(node *yaml.Node) (string, error) {
 var variable = regexp.MustCompile(`\$[a-z][a-z0-9]*`)
 
 // Variables matches a variable with an optional field path, such as $a.grant.id.
-var Variables = regexp.MustCompile(`\$[a-z][a-z0-9]*(\.[a-zA-Z]+)*`)
+var Variables = regexp.MustCompile(`\$[a-z][a-z0-9]*(\.[a-zA-Z_]+)*`)
 
 // checkVariables rejects variables that are used before they are bound.
 func checkVariables(c *Case) error {

@@ -47,7 +47,7 @@ func TestParseStepUnquotesArguments(t *testing.T) {
 		`A: acquire "" -> INVALID_NAME`:      "",
 		`A: acquire a=b -> granted`:          "",
 	} {
-		s, err := parseStep(text)
+		s, err := verbs.parseStep(text)
 		if text == `A: acquire a=b -> granted` {
 			if err == nil || !strings.Contains(err.Error(), `has no option "a"`) {
 				t.Errorf("%s: %v", text, err)

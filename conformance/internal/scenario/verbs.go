@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// language has the verbs of cases or of transcripts, by name.
+type language map[string]verb
+
 // verb describes the syntax of one kind of step.
 type verb struct {
 	usage           string
@@ -32,12 +35,12 @@ var (
 	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "candidate"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
 		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after", "throttle-time",
-		"min-hold", "revoke-after", "grace", "timeout", "linger"}
-	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank", "resize"}
+		"min-hold", "revoke-after", "grace", "timeout", "linger", "delay"}
+	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank", "resize", "epoch"}
 )
 
-// verbs defines the scenario language. Keep CASES.md in sync with it.
-var verbs = map[string]verb{
+// verbs defines the language of cases. Keep CASES.md in sync with it.
+var verbs = language{
 	"open": {usage: "A: open [ttl=] [call-timeout=] [safety-margin=] [follow-leader=false] [nodes=n1,n2] [namespace=] [tls=] [scheme=] [auth=] [direct] [default-meta] " +
 		"[trusted-hosts=] [redirect-to=] [dns]",
 		actor: true, opts: []string{"ttl", "call-timeout", "safety-margin", "follow-leader", "nodes", "namespace", "tls", "scheme", "auth", "direct", "default-meta",
