@@ -1,16 +1,16 @@
 package peerport
 
 import (
-	"net"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // earlierNode answers handshakes like a follower of commit 9e9b5447, or of 810b1277 if it knows probes.
 func earlierNode(t *testing.T, node string, knowsProbes bool) (address string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := network.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +31,7 @@ func earlierNode(t *testing.T, node string, knowsProbes bool) (address string) {
 
 // dialAs performs the handshake of an earlier build.
 func dialAs(t *testing.T, p *Port, node string, standing Standing) error {
-	conn, err := net.Dial("tcp", p.Addr())
+	conn, err := network.DialContext(t.Context(), "tcp", p.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,28 +50,32 @@ func wantRefusal(t *testing.T, what string, err error, refused bool) {
 
 // HF-10.20
 func TestRefuses9e9b5447ButNot810b1277(t *testing.T) {
-	p := listen(t, "a", "c")
-	echo(t, p.Raft())
-	for node, refused := range map[string]bool{"9e": true, "81": false} {
-		address := earlierNode(t, node, !refused)
-		for range 2 {
-			_, err := p.Probe(t.Context(), node, address)
-			wantRefusal(t, "dial to "+node, err, refused)
+	synctest.Test(t, func(t *testing.T) {
+		p := listen(t, "a", "c")
+		echo(t, p.Raft())
+		for node, refused := range map[string]bool{"9e": true, "81": false} {
+			address := earlierNode(t, node, !refused)
+			for range 2 {
+				_, err := p.Probe(t.Context(), node, address)
+				wantRefusal(t, "dial to "+node, err, refused)
+			}
+			wantRefusal(t, "dial from "+node, dialAs(t, p, node, Standing{}), refused)
+			wantRefusal(t, "build of "+node, p.CheckBuild(node), refused)
 		}
-		wantRefusal(t, "dial from "+node, dialAs(t, p, node, Standing{}), refused)
-		wantRefusal(t, "build of "+node, p.CheckBuild(node), refused)
-	}
-	_, err := listen(t, "9e", "c").Raft().Dial("a", p.Addr(), time.Minute)
-	wantRefusal(t, "dial after the upgrade", err, false)
-	wantRefusal(t, "build after the upgrade", p.CheckBuild("9e"), false)
+		_, err := listen(t, "9e", "c").Raft().Dial("a", p.Addr(), time.Minute)
+		wantRefusal(t, "dial after the upgrade", err, false)
+		wantRefusal(t, "build after the upgrade", p.CheckBuild("9e"), false)
+	})
 }
 
 // HF-10.20: a leader of 9e9b5447 may dial before this node has dialed it.
 func TestExpectV0RefusesUnidentifiedDialers(t *testing.T) {
-	p := listen(t, "a", "c")
-	echo(t, p.Raft())
-	wantRefusal(t, "before", dialAs(t, p, "b", Standing{}), false)
-	p.ExpectV0()
-	wantRefusal(t, "unidentified", dialAs(t, p, "b", Standing{}), true)
-	wantRefusal(t, "leader of 810b1277", dialAs(t, p, "b", Standing{Quorum: true}), false)
+	synctest.Test(t, func(t *testing.T) {
+		p := listen(t, "a", "c")
+		echo(t, p.Raft())
+		wantRefusal(t, "before", dialAs(t, p, "b", Standing{}), false)
+		p.ExpectV0()
+		wantRefusal(t, "unidentified", dialAs(t, p, "b", Standing{}), true)
+		wantRefusal(t, "leader of 810b1277", dialAs(t, p, "b", Standing{Quorum: true}), false)
+	})
 }

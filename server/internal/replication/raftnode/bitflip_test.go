@@ -2,24 +2,19 @@ package raftnode
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
 
-	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
-	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -31,92 +26,37 @@ var (
 	flipsSeed = flag.Uint64("flips-seed", rand.Uint64(), "random seed for -flips")
 )
 
-// flippedDirEnv passes a corrupt directory to a child process, which isolates crashes from the
-// test.
-const flippedDirEnv = "HOLDFAST_TEST_FLIPPED_DIR"
-
-// flippedKeyEnv names the key file, in the test and in its child, if the directory is encrypted.
-const flippedKeyEnv = "HOLDFAST_TEST_FLIPPED_KEY"
-
-func flippedKey() encryption.KeySource {
-	return encryption.KeySource{Location: os.Getenv(flippedKeyEnv)}
-}
-
-func openFlipped(path string) (*datadir.Dir, error) {
-	return datadir.OpenWith(context.Background(), path, datadir.Options{Key: flippedKey()})
-}
-
 const (
 	entriesBefore = 200 // entries written before the bit flip
 	entriesAfter  = 30  // entries written after it
 )
 
-// exitRejected is the child's exit code if the node refused to start with a diagnosis.
-const exitRejected = 10
-
-func exitCodeOf(err error) int {
-	var start *datadir.StartError
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &start) && start.Failure != datadir.Inaccessible:
-		return exitRejected
-	}
-	return 1
-}
-
-// exerciseDir starts a node, writes entries and a snapshot, and restarts it.
-func exerciseDir(path string) error {
-	if err := writeAndSnapshot(path); err != nil {
+// exercise starts the node, writes entries and a snapshot, and restarts it.
+func (m *testNode) exercise() error {
+	if err := m.start(false); err != nil {
 		return err
 	}
-	dir, err := openFlipped(path)
-	if err != nil {
-		return err
-	}
-	return withNode(dir, func(*Node) error { return nil })
-}
-
-func writeAndSnapshot(path string) error {
-	dir, err := openFlipped(path)
-	if err != nil {
-		return err
-	}
-	return withNode(dir, func(n *Node) error {
-		for end := time.Now().Add(testTimeout); n.State() != Leader; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) || n.Err() != nil {
-				return errors.Join(n.Err(), errors.New("node did not become leader"))
-			}
+	defer m.kill()
+	eventually(m.t, "the node becomes leader or stops", func() bool { return m.recorder.isLeading() || m.Err() != nil })
+	for i := range uint64(entriesAfter) {
+		if err := m.propose(1<<20 + i); err != nil {
+			return errors.Join(err, m.Err())
 		}
-		for i := range uint64(entriesAfter) {
-			e := logcodec.Entry{Proposal: i, Version: lockcmd.MaxSemanticsVersion, Stamp: 1 << 30, Commands: openSessionCommands(1<<20 + i)}
-			if err := n.Propose(e).Err(); err != nil {
-				return err
-			}
-		}
-		return n.Snapshot(context.Background())
-	})
-}
-
-func withNode(dir *datadir.Dir, use func(*Node) error) error {
-	port, err := peerport.Listen(peerport.Config{
-		Listen: "127.0.0.1:0", NodeID: dir.NodeID(), ClusterID: dir.ClusterID(), Logger: discardLogger()})
-	if err != nil {
-		return errors.Join(err, dir.Close())
 	}
-	defer func() { _ = port.Close() }()
-	timing := singleTiming
-	timing.Propose, timing.DiskSlow, timing.DiskStuck = testTimeout, time.Hour, time.Hour // tolerate a slow disk
-	n, err := Open(Config{Dir: dir, Streams: port.Raft(), Timing: timing, Logger: discardLogger(), Trailing: 1 << 20})
-	if err != nil {
+	if err := errors.Join(m.Snapshot(m.t.Context()), m.Err(), m.close()); err != nil {
 		return err
 	}
-	return errors.Join(use(n), n.Err(), n.Close())
+	if err := m.start(false); err != nil {
+		return err
+	}
+	return errors.Join(m.Err(), m.close())
 }
+
+func keepWholeLog(c *Config) { c.Trailing = 1 << 20 }
 
 // readRecords returns the log up to index last. It fails if any entry is corrupt.
-func readRecords(path string, last uint64) (records []LogRecord, err error) {
-	err = ReadLog(context.Background(), path, flippedKey(), func(r LogRecord) error {
+func (m *testNode) readRecords(last uint64) (records []LogRecord, err error) {
+	err = ReadLog(m.t.Context(), m.path, m.key, func(r LogRecord) error {
 		if r.Err != nil {
 			return fmt.Errorf("record %d: %w", r.Index, r.Err)
 		}
@@ -134,44 +74,42 @@ func readRecords(path string, last uint64) (records []LogRecord, err error) {
 // snapshot intact. The exception is the last WAL block of a killed node, where corruption looks
 // like a torn write.
 func TestFlippedBitAnywhereIsDetectedOrHarmless(t *testing.T) {
-	t.Run("killed", func(t *testing.T) { flipBits(t, newDirFixture(t, (*testNode).kill), *flips) })
-	t.Run("closed cleanly", func(t *testing.T) { flipBits(t, newDirFixture(t, (*testNode).mustClose), *flips/2) })
-	t.Run("encrypted", func(t *testing.T) { // HF-18.2
-		t.Setenv(flippedKeyEnv, encryptiontest.NewSource(t).Location)
-		flipBits(t, newDirFixture(t, (*testNode).kill), *flips/2)
-	})
+	for name, c := range map[string]struct {
+		stop func(*testNode)
+		key  encryption.KeySource
+		bits int
+	}{
+		"killed":         {stop: (*testNode).kill, bits: *flips},
+		"closed cleanly": {stop: (*testNode).mustClose, bits: *flips / 2},
+		"encrypted":      {stop: (*testNode).kill, key: encryptiontest.NewSource(t), bits: *flips / 2}, // HF-18.2
+	} {
+		t.Run(name, func(t *testing.T) {
+			testWithKnownLeak(t, func(t *testing.T) { flipBits(t, newDirFixture(t, c.key, c.stop), c.bits) })
+		})
+	}
 }
 
 func flipBits(t *testing.T, good dirFixture, bits int) {
 	rng := rand.New(rand.NewPCG(*flipsSeed, 0))
 	flipped, detected := map[string]int{}, map[string]int{}
+	m := newTestNode(t)
+	m.key, m.configure = good.key, keepWholeLog
 	for range bits {
-		path := filepath.Join(t.TempDir(), "flipped")
-		if err := os.CopyFS(path, os.DirFS(good.path)); err != nil {
-			t.Fatal(err)
-		}
-		file, bit := flipRandomBit(t, path, rng)
+		noError(t, os.RemoveAll(m.path), os.CopyFS(m.path, os.DirFS(good.path)))
+		file, bit := flipRandomBit(t, m.path, rng)
 		flipped[file]++
-		ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
-		cmd := exec.CommandContext(ctx, os.Args[0])
-		cmd.Env = append(os.Environ(), flippedDirEnv+"="+path)
-		out, err := cmd.CombinedOutput()
-		late := ctx.Err()
-		cancel()
-		switch {
-		case late != nil:
-			t.Errorf("seed %d: bit %d of %s: the node hangs: %s", *flipsSeed, bit, file, out)
-		case err != nil && cmd.ProcessState.ExitCode() != exitRejected:
-			t.Errorf("seed %d: bit %d of %s: node failed instead of refusing to start: %s", *flipsSeed, bit, file, out)
-		case err != nil:
+		err := m.exercise()
+		switch start, ok := errors.AsType[*datadir.StartError](err); {
+		case ok && start.Failure != datadir.Inaccessible:
 			detected[file]++
+		case err != nil:
+			t.Errorf("seed %d: bit %d of %s: node failed instead of refusing to start: %v", *flipsSeed, bit, file, err)
 		default:
 			inLastBlock := file == datadir.WALFile && bit/8/wal.PageSize == good.lastBlock
-			if err := good.verifyCopy(path, inLastBlock); err != nil {
+			if err := good.verifyCopy(m, inLastBlock); err != nil {
 				t.Errorf("seed %d: bit %d of %s: the node has started, but %v", *flipsSeed, bit, file, err)
 			}
 		}
-		_ = os.RemoveAll(path) // a thousand copies would fill the disk
 	}
 	t.Logf("seed %d: flipped %v, detected %v", *flipsSeed, flipped, detected)
 }
@@ -179,6 +117,7 @@ func flipBits(t *testing.T, good dirFixture, bits int) {
 // dirFixture describes the intact data directory of a stopped node.
 type dirFixture struct {
 	path        string
+	key         encryption.KeySource
 	id, cluster string
 	records     []LogRecord
 	snapshot    uint64 // last index of the snapshot
@@ -187,11 +126,10 @@ type dirFixture struct {
 
 // newDirFixture creates a directory with a snapshot and a log. If stop kills the node, the second
 // half of the log is only in the WAL.
-func newDirFixture(t *testing.T, stop func(*testNode)) dirFixture {
+func newDirFixture(t *testing.T, key encryption.KeySource, stop func(*testNode)) dirFixture {
 	t.Helper()
 	m := newTestNode(t)
-	m.key = flippedKey()
-	m.configure = func(c *Config) { c.Trailing = 1 << 20 } // keep the whole log for comparison
+	m.key, m.configure = key, keepWholeLog
 	m.mustStart(true)
 	m.waitLeading()
 	for i := range uint64(entriesBefore) {
@@ -209,12 +147,12 @@ func newDirFixture(t *testing.T, stop func(*testNode)) dirFixture {
 			m.waitLeading()
 		}
 	}
-	s, last := dirFixture{path: m.path, id: m.ID(), cluster: m.ClusterID(), lastBlock: -1}, m.AppliedIndex()
+	s, last := dirFixture{path: m.path, key: key, id: m.ID(), cluster: m.ClusterID(), lastBlock: -1}, m.AppliedIndex()
 	node := m.Node
 	stop(m)
 	_, s.snapshot = snapshot.Newest(m.path)
 	var err error
-	if s.records, err = readRecords(m.path, last); err != nil || uint64(len(s.records)) != last {
+	if s.records, err = m.readRecords(last); err != nil || uint64(len(s.records)) != last {
 		t.Fatalf("%d records, %v", len(s.records), err)
 	}
 	if node.Err() == nil { // closed cleanly
@@ -228,13 +166,13 @@ func newDirFixture(t *testing.T, stop func(*testNode)) dirFixture {
 	return s
 }
 
-// verifyCopy returns an error if the directory at path has lost or altered the fixture's data.
-func (s dirFixture) verifyCopy(path string, exceptLast bool) error {
+// verifyCopy returns an error if the directory of m has lost or altered the fixture's data.
+func (s dirFixture) verifyCopy(m *testNode, exceptLast bool) error {
 	want := s.records
 	if exceptLast {
 		want = want[:len(want)-1]
 	}
-	got, err := readRecords(path, uint64(len(want)))
+	got, err := m.readRecords(uint64(len(want)))
 	if err != nil {
 		return fmt.Errorf("its log cannot be read: %w", err)
 	}
@@ -249,7 +187,7 @@ func (s dirFixture) verifyCopy(path string, exceptLast bool) error {
 			got = got[1:]
 		}
 	}
-	d, err := openFlipped(path)
+	d, err := m.openDir()
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
@@ -23,119 +24,129 @@ import (
 // HF-10.1: a corrupt last WAL block looks like a torn write and is dropped. Without a checkpoint on
 // Close, a single node would lose its last entry and reissue fencing tokens.
 func TestCloseCheckpointsWAL(t *testing.T) {
-	m := newTestNode(t)
-	m.mustStart(true)
-	m.waitLeading()
-	if err := m.propose(1); err != nil {
-		t.Fatal(err)
-	}
-	last := m.AppliedIndex()
-	m.mustClose()
-	walBytes := readImage(t, m.path).wal
-	walBytes[len(bytes.TrimRight(walBytes, "\x00"))-1] ^= 1
-	m.writeFile(datadir.WALFile, string(walBytes))
-	if records, err := readRecords(m.path, last); err != nil || uint64(len(records)) != last {
-		t.Fatalf("read %d of %d entries: %v", len(records), last, err)
-	}
-	m.mustStart(false)
-	m.waitLeading()
-	if _, ok := m.recorder.find(1); !ok {
-		t.Error("last entry was lost")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		m.mustStart(true)
+		m.waitLeading()
+		if err := m.propose(1); err != nil {
+			t.Fatal(err)
+		}
+		last := m.AppliedIndex()
+		m.mustClose()
+		walBytes := readImage(t, m.path).wal
+		walBytes[len(bytes.TrimRight(walBytes, "\x00"))-1] ^= 1
+		m.writeFile(datadir.WALFile, string(walBytes))
+		if records, err := m.readRecords(last); err != nil || uint64(len(records)) != last {
+			t.Fatalf("read %d of %d entries: %v", len(records), last, err)
+		}
+		m.mustStart(false)
+		m.waitLeading()
+		if _, ok := m.recorder.find(1); !ok {
+			t.Error("last entry was lost")
+		}
+	})
 }
 
 // HF-10.4 also applies to the checkpoint during Close.
 func TestCloseReportsCheckpointError(t *testing.T) {
-	for _, c := range []struct {
-		err    error
-		marked bool
-	}{
-		{syscall.EIO, true},
-		{&os.PathError{Op: "write", Path: datadir.DatabaseFile, Err: syscall.ENOSPC}, false},
-	} {
+	synctest.Test(t, func(t *testing.T) {
+		for _, c := range []struct {
+			err    error
+			marked bool
+		}{
+			{syscall.EIO, true},
+			{&os.PathError{Op: "write", Path: datadir.DatabaseFile, Err: syscall.ENOSPC}, false},
+		} {
+			m := newTestNode(t)
+			faults := injectFaults(m)
+			m.mustStart(true)
+			m.waitLeading()
+			faults.Configure(func(f *storetest.FaultStore) { f.SyncErr = c.err })
+			if err := m.close(); err == nil {
+				t.Errorf("Close succeeded despite %v", c.err)
+			}
+			if _, err := os.Stat(filepath.Join(m.path, datadir.CorruptionMarker)); errors.Is(err, os.ErrNotExist) == c.marked {
+				t.Errorf("after %v: wrong corruption marker state: Stat returned %v", c.err, err)
+			}
+		}
+	})
+}
+
+func TestCloseAfterFailureDoesNotWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newTestNode(t)
 		faults := injectFaults(m)
 		m.mustStart(true)
 		m.waitLeading()
-		faults.Configure(func(f *storetest.FaultStore) { f.SyncErr = c.err })
-		if err := m.close(); err == nil {
-			t.Errorf("Close succeeded despite %v", c.err)
+		before := readImage(t, m.path)
+		faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
+		m.Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
+		_ = m.waitFatal()
+		_ = m.close()
+		if after := readImage(t, m.path); !bytes.Equal(before.database, after.database) || !bytes.Equal(before.wal, after.wal) {
+			t.Error("log files changed after the failure")
 		}
-		if _, err := os.Stat(filepath.Join(m.path, datadir.CorruptionMarker)); errors.Is(err, os.ErrNotExist) == c.marked {
-			t.Errorf("after %v: wrong corruption marker state: Stat returned %v", c.err, err)
-		}
-	}
-}
-
-func TestCloseAfterFailureDoesNotWrite(t *testing.T) {
-	m := newTestNode(t)
-	faults := injectFaults(m)
-	m.mustStart(true)
-	m.waitLeading()
-	before := readImage(t, m.path)
-	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
-	m.Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
-	_ = m.waitFatal()
-	_ = m.close()
-	if after := readImage(t, m.path); !bytes.Equal(before.database, after.database) || !bytes.Equal(before.wal, after.wal) {
-		t.Error("log files changed after the failure")
-	}
+	})
 }
 
 func TestCloseTimesOutOnStuckDisk(t *testing.T) {
-	m := newTestNode(t)
-	m.startTiming.DiskSlow, m.startTiming.DiskStuck = time.Hour, time.Hour
-	faults := injectFaults(m)
-	m.mustStart(true)
-	m.waitLeading()
-	writing, gate := make(chan struct{}, 100), make(chan struct{})
-	faults.Configure(func(f *storetest.FaultStore) {
-		f.OnStoreLogs = func([]*raft.Log) error { writing <- struct{}{}; <-gate; return nil }
-	})
-	m.Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
-	<-writing
-	closed := make(chan error, 1)
-	go func() { closed <- m.Close() }()
-	select {
-	case err := <-closed:
-		if err == nil {
-			t.Error("Close succeeded, want a timeout error")
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		m.startTiming.DiskSlow, m.startTiming.DiskStuck = time.Hour, time.Hour
+		faults := injectFaults(m)
+		m.mustStart(true)
+		m.waitLeading()
+		writing, gate := make(chan struct{}, 100), make(chan struct{})
+		faults.Configure(func(f *storetest.FaultStore) {
+			f.OnStoreLogs = func([]*raft.Log) error { writing <- struct{}{}; <-gate; return nil }
+		})
+		m.Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
+		<-writing
+		closed := make(chan error, 1)
+		go func() { closed <- m.Close() }()
+		select {
+		case err := <-closed:
+			if err == nil {
+				t.Error("Close succeeded, want a timeout error")
+			}
+		case <-time.After(testTimeout):
+			t.Error("Close did not return")
 		}
-	case <-time.After(testTimeout):
-		t.Error("Close did not return")
-	}
-	close(gate)
-	m.kill()
+		close(gate)
+		m.kill()
+	})
 }
 
 func TestCloseResolvesAllProposals(t *testing.T) {
-	m := newTestNode(t)
-	m.mustStart(true)
-	m.waitLeading()
-	node := m.Node
-	futures := make(chan *Future, 1000)
-	go func() {
-		defer close(futures)
-		for i := range uint64(1000) {
-			futures <- node.Propose(logcodec.Entry{Proposal: i, Version: 1, Commands: openSessionCommands(i)})
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		m.mustStart(true)
+		m.waitLeading()
+		node := m.Node
+		futures := make(chan *Future, 1000)
+		go func() {
+			defer close(futures)
+			for i := range uint64(1000) {
+				futures <- node.Propose(logcodec.Entry{Proposal: i, Version: 1, Commands: openSessionCommands(i)})
+			}
+		}()
+		for range 100 {
+			<-futures
 		}
-	}()
-	for range 100 {
-		<-futures
-	}
-	m.mustClose()
-	for f := range futures {
-		select {
-		case <-f.Done():
-		case <-time.After(testTimeout):
-			t.Fatal("a proposal did not resolve")
+		m.mustClose()
+		for f := range futures {
+			select {
+			case <-f.Done():
+			case <-time.After(testTimeout):
+				t.Fatal("a proposal did not resolve")
+			}
 		}
-	}
+	})
 }
 
 // At shutdown, Raft drops the futures of entries that are committed but not applied.
 func TestCloseWaitsForCommittedProposals(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "data")
+	path := filepath.Join(memdir.New(t), "data")
 	synctest.Test(t, func(t *testing.T) {
 		seen := &blockingObserver{apply: make(chan struct{})}
 		node := openWithoutNetwork(t, path, seen)
@@ -144,10 +155,10 @@ func TestCloseWaitsForCommittedProposals(t *testing.T) {
 		for i := range uint64(50) {
 			node.Propose(logcodec.Entry{Proposal: i + 1, Version: 1, Commands: openSessionCommands(i)})
 		}
-		eventually(t, "all entries are committed", func() bool { return node.raft.CommitIndex() == last })
+		immediately(t, "all entries are committed", func() bool { return node.raft.CommitIndex() == last })
 		closed := make(chan error)
 		go func() { closed <- node.Close() }()
-		time.Sleep(singleTiming.Lease) // long enough for a premature shutdown
+		time.Sleep(LAN.Lease) // long enough for a premature shutdown
 		close(seen.apply)
 		if err := <-closed; err != nil {
 			t.Error(err)
@@ -158,10 +169,11 @@ func TestCloseWaitsForCommittedProposals(t *testing.T) {
 	})
 }
 
-// If the FSM is blocked until Raft has shut down, the barrier never resolves. The test cannot use
-// synctest, because the barrier's goroutine leaks.
+// If the FSM is blocked until Raft has shut down, the barrier never resolves and its goroutine leaks.
 func TestCloseDoesNotWaitForDroppedBarrier(t *testing.T) {
-	closeDuringReplay(t, func(n *Node) bool { return n.State() == Stopped })
+	testWithKnownLeak(t, func(t *testing.T) {
+		closeDuringReplay(t, func(n *Node) bool { return n.State() == Stopped })
+	})
 }
 
 // If the FSM keeps running, Close lets the barrier resolve. synctest fails on a leaked goroutine.
@@ -174,7 +186,7 @@ func TestCloseDrainsPendingBarrier(t *testing.T) {
 // closeDuringReplay closes a node with a pending barrier, and unblocks its FSM once resume is true.
 func closeDuringReplay(t *testing.T, resume func(*Node) bool) {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "data")
+	path := filepath.Join(memdir.New(t), "data")
 	node, observer := startWithPendingBarrier(t, path)
 	closed := make(chan error)
 	go func() { closed <- node.Close() }()
@@ -231,11 +243,9 @@ func openWithoutNetwork(t *testing.T, path string, seen consumingObserver) *Node
 	if err != nil {
 		t.Fatal(err)
 	}
-	timing := singleTiming
-	timing.Propose = testTimeout // callers queue many proposals, possibly in real time
 	node, err := Open(Config{
 		Dir: dir, Streams: noNetwork{closed: make(chan struct{})}, Bootstrap: true,
-		Timing: timing, Logger: discardLogger(), Observer: seen, Consumer: seen,
+		Logger: discardLogger(), Observer: seen, Consumer: seen,
 	})
 	if err != nil {
 		t.Fatal(err)

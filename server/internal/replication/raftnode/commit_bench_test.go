@@ -63,16 +63,7 @@ func processTime() time.Duration {
 
 // startBenchCluster starts three nodes with production timing.
 func startBenchCluster(b *testing.B) func(n uint64) error {
-	members := []*testNode{newTestNode(b), newTestNode(b), newTestNode(b)}
-	for i, m := range members {
-		m.startTiming = LAN
-		if i == 0 {
-			m.mustStart(true)
-			m.waitLeading()
-			continue
-		}
-		m.join(members[0])
-	}
+	members := startMembers(nil, newSystemNode(b), newSystemNode(b), newSystemNode(b))
 	for _, m := range members {
 		m.recorder.disable()
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,86 +48,94 @@ func (m *testNode) expectCorruptionStop(reason string) {
 
 // HF-10.4: a leader whose disk fails stops, and the other nodes continue without data loss.
 func TestLeaderStopsOnStorageError(t *testing.T) {
-	var faults [3]*storetest.FaultStore
-	members := newTestNodes(t)
-	for i, m := range members {
-		faults[i] = injectFaults(m)
-		if i == 0 {
-			m.mustStart(true)
-			m.waitLeading()
-		} else {
-			m.join(members[0])
+	synctest.Test(t, func(t *testing.T) {
+		var faults [3]*storetest.FaultStore
+		members := newTestNodes(t)
+		for i, m := range members {
+			faults[i] = injectFaults(m)
+			if i == 0 {
+				m.mustStart(true)
+				m.waitLeading()
+			} else {
+				m.join(members[0])
+			}
 		}
-	}
-	if err := members[0].propose(1); err != nil {
-		t.Fatal(err)
-	}
-	faults[0].Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
-	if err := members[0].propose(2); !errors.Is(err, ErrUnknown) {
-		t.Errorf("got %v, want ErrUnknown", err)
-	}
-	members[0].expectCorruptionStop("append to the log")
-	rest := members[1:]
-	eventually(t, "the remaining nodes commit an entry", func() bool { return waitForLeader(t, rest).propose(3) == nil })
-	waitForConvergence(t, rest)
-	if _, ok := waitForLeader(t, rest).recorder.find(1); !ok {
-		t.Error("an acknowledged entry is lost")
-	}
+		if err := members[0].propose(1); err != nil {
+			t.Fatal(err)
+		}
+		faults[0].Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
+		if err := members[0].propose(2); !errors.Is(err, ErrUnknown) {
+			t.Errorf("got %v, want ErrUnknown", err)
+		}
+		members[0].expectCorruptionStop("append to the log")
+		rest := members[1:]
+		eventually(t, "the remaining nodes commit an entry", func() bool { return waitForLeader(t, rest).propose(3) == nil })
+		waitForConvergence(t, rest)
+		if _, ok := waitForLeader(t, rest).recorder.find(1); !ok {
+			t.Error("an acknowledged entry is lost")
+		}
+	})
 }
 
 func TestFollowerStopsOnStorageError(t *testing.T) {
-	members := newTestNodes(t)
-	members[0].mustStart(true)
-	members[0].waitLeading()
-	members[1].join(members[0])
-	faults := injectFaults(members[2])
-	members[2].join(members[0])
-	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
-	if err := members[0].propose(1); err != nil {
-		t.Errorf("proposal with a healthy majority failed: %v", err)
-	}
-	members[2].expectCorruptionStop("append to the log")
+	synctest.Test(t, func(t *testing.T) {
+		members := newTestNodes(t)
+		members[0].mustStart(true)
+		members[0].waitLeading()
+		members[1].join(members[0])
+		faults := injectFaults(members[2])
+		members[2].join(members[0])
+		faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
+		if err := members[0].propose(1); err != nil {
+			t.Errorf("proposal with a healthy majority failed: %v", err)
+		}
+		members[2].expectCorruptionStop("append to the log")
+	})
 }
 
 func TestNodeStopsIfItsVoteCannotBeSaved(t *testing.T) {
-	members := newTestNodes(t)
-	members[0].mustStart(true)
-	members[0].waitLeading()
-	members[1].join(members[0])
-	faults := injectFaults(members[2])
-	members[2].join(members[0])
-	faults.Configure(func(f *storetest.FaultStore) { f.OnSet = func([]byte) error { return errDisk } })
-	members[0].kill() // forces an election
-	members[2].expectCorruptionStop("save term and vote")
+	synctest.Test(t, func(t *testing.T) {
+		members := newTestNodes(t)
+		members[0].mustStart(true)
+		members[0].waitLeading()
+		members[1].join(members[0])
+		faults := injectFaults(members[2])
+		members[2].join(members[0])
+		faults.Configure(func(f *storetest.FaultStore) { f.OnSet = func([]byte) error { return errDisk } })
+		members[0].kill() // forces an election
+		members[2].expectCorruptionStop("save term and vote")
+	})
 }
 
 // A full disk corrupts nothing, so the node can restart once there is space.
 func TestFullDiskStopsNodeWithoutCorruptionMarker(t *testing.T) {
-	m := newTestNode(t)
-	faults := injectFaults(m)
-	m.mustStart(true)
-	m.waitLeading()
-	if err := m.propose(1); err != nil {
-		t.Fatal(err)
-	}
-	full := &os.PathError{Op: "write", Path: datadir.DatabaseFile, Err: syscall.ENOSPC}
-	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return full } })
-	if err := m.propose(2); !errors.Is(err, ErrUnknown) {
-		t.Errorf("unexpected error value: %v", err)
-	}
-	if err := m.waitFatal(); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("unexpected fatal error: %v", err)
-	}
-	m.kill()
-	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = nil })
-	m.mustStart(false)
-	m.waitLeading()
-	if _, ok := m.recorder.find(1); !ok {
-		t.Error("an acknowledged entry was lost")
-	}
-	if err := m.propose(3); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		faults := injectFaults(m)
+		m.mustStart(true)
+		m.waitLeading()
+		if err := m.propose(1); err != nil {
+			t.Fatal(err)
+		}
+		full := &os.PathError{Op: "write", Path: datadir.DatabaseFile, Err: syscall.ENOSPC}
+		faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return full } })
+		if err := m.propose(2); !errors.Is(err, ErrUnknown) {
+			t.Errorf("unexpected error value: %v", err)
+		}
+		if err := m.waitFatal(); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("unexpected fatal error: %v", err)
+		}
+		m.kill()
+		faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = nil })
+		m.mustStart(false)
+		m.waitLeading()
+		if _, ok := m.recorder.find(1); !ok {
+			t.Error("an acknowledged entry was lost")
+		}
+		if err := m.propose(3); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // After ENOSPC from a sync, the page cache may hold data that never reached the disk.
@@ -137,58 +146,64 @@ func TestFullDiskDuringSyncIsCorruption(t *testing.T) {
 		"file":     &os.PathError{Op: "sync", Path: datadir.DatabaseFile, Err: syscall.ENOSPC},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := newTestNode(t)
-			faults := injectFaults(m)
-			m.mustStart(true)
-			m.waitLeading()
-			faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return failed } })
-			if err := m.propose(1); !errors.Is(err, ErrUnknown) {
-				t.Errorf("unexpected error value: %v", err)
-			}
-			m.expectCorruptionStop("append to the log")
+			synctest.Test(t, func(t *testing.T) {
+				m := newTestNode(t)
+				faults := injectFaults(m)
+				m.mustStart(true)
+				m.waitLeading()
+				faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return failed } })
+				if err := m.propose(1); !errors.Is(err, ErrUnknown) {
+					t.Errorf("unexpected error value: %v", err)
+				}
+				m.expectCorruptionStop("append to the log")
+			})
 		})
 	}
 }
 
 // Adding a learner makes the leader read its old entries.
 func TestCorruptEntryReadAtRuntimeStopsNode(t *testing.T) {
-	leader, added := newTestNode(t), newTestNode(t)
-	faults := injectFaults(leader)
-	leader.mustStart(true)
-	leader.waitLeading()
-	for i := range uint64(50) {
-		if err := leader.propose(i + 1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	faults.Configure(func(f *storetest.FaultStore) {
-		f.OnGetLog = func(l *raft.Log) {
-			if l.Index == 20 {
-				l.Data[len(l.Data)/2] ^= 1
+	synctest.Test(t, func(t *testing.T) {
+		leader, added := newTestNode(t), newTestNode(t)
+		faults := injectFaults(leader)
+		leader.mustStart(true)
+		leader.waitLeading()
+		for i := range uint64(50) {
+			if err := leader.propose(i + 1); err != nil {
+				t.Fatal(err)
 			}
 		}
+		faults.Configure(func(f *storetest.FaultStore) {
+			f.OnGetLog = func(l *raft.Log) {
+				if l.Index == 20 {
+					l.Data[len(l.Data)/2] ^= 1
+				}
+			}
+		})
+		added.startEmpty(leader.ClusterID())
+		_ = leader.AddLearner(t.Context(), added.ID(), added.addr) // the leader may stop before it responds
+		leader.expectCorruptionStop("log entry 20: checksum mismatch")
 	})
-	added.startEmpty(leader.ClusterID())
-	_ = leader.AddLearner(t.Context(), added.ID(), added.addr) // the leader may stop before it responds
-	leader.expectCorruptionStop("log entry 20: checksum mismatch")
 }
 
 func TestPanicInApplyStopsTheNode(t *testing.T) {
-	m := newTestNode(t)
-	m.mustStart(true)
-	m.waitLeading()
-	m.fsm.mu.Lock()
-	m.fsm.table = nil
-	m.fsm.mu.Unlock()
-	if err := m.propose(1); !errors.Is(err, ErrUnknown) {
-		t.Errorf("unexpected error value: %v", err)
-	}
-	if err := m.waitFatal(); datadir.IsCorruption(err) || !strings.Contains(err.Error(), "cannot be applied") {
-		t.Errorf("unexpected fatal error: %v", err)
-	}
-	if _, ok := m.recorder.find(1); ok {
-		t.Error("entry was reported as applied")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		m.mustStart(true)
+		m.waitLeading()
+		m.fsm.mu.Lock()
+		m.fsm.table = nil
+		m.fsm.mu.Unlock()
+		if err := m.propose(1); !errors.Is(err, ErrUnknown) {
+			t.Errorf("unexpected error value: %v", err)
+		}
+		if err := m.waitFatal(); datadir.IsCorruption(err) || !strings.Contains(err.Error(), "cannot be applied") {
+			t.Errorf("unexpected fatal error: %v", err)
+		}
+		if _, ok := m.recorder.find(1); ok {
+			t.Error("entry was reported as applied")
+		}
+	})
 }
 
 func TestUndecodableCommittedEntryStopsNode(t *testing.T) {
@@ -202,13 +217,15 @@ func TestUndecodableCommittedEntryStopsNode(t *testing.T) {
 		"newer semantics": {mustEncode(t, logcodec.Entry{Version: lockcmd.MaxSemanticsVersion + 1}), false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := newTestNode(t)
-			m.mustStart(true)
-			m.waitLeading()
-			go func() { _ = m.raft.Apply(c.frame, 0).Error() }()
-			if err := m.waitFatal(); datadir.IsCorruption(err) != c.corrupt || !datadir.IsClassified(err) {
-				t.Errorf("unexpected fatal error: %v", err)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				m := newTestNode(t)
+				m.mustStart(true)
+				m.waitLeading()
+				go func() { _ = m.raft.Apply(c.frame, 0).Error() }()
+				if err := m.waitFatal(); datadir.IsCorruption(err) != c.corrupt || !datadir.IsClassified(err) {
+					t.Errorf("unexpected fatal error: %v", err)
+				}
+			})
 		})
 	}
 }
@@ -224,50 +241,45 @@ func mustEncode(t *testing.T, e logcodec.Entry) []byte {
 
 // Heartbeats do not touch the disk, so only the watchdog can make such a leader step down.
 func TestLeaderWithStalledDiskIsReplaced(t *testing.T) {
-	members := newTestNodes(t)
-	faults := injectFaults(members[0])
-	inner := members[0].configure
-	members[0].configure = func(c *Config) {
-		inner(c)
-		c.Timing.DiskSlow, c.Timing.DiskStuck = 300*time.Millisecond, time.Hour
-	}
-	members[0].mustStart(true)
-	members[0].waitLeading()
-	for _, m := range members[1:] {
-		m.join(members[0])
-	}
-	release := faults.Stall(t)
-	hanging := members[0].Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
-	rest := members[1:]
-	eventually(t, "the remaining nodes commit an entry", func() bool { return waitForLeader(t, rest).propose(2) == nil })
-	release()
-	if err := hanging.Err(); !errors.Is(err, ErrUnknown) {
-		t.Errorf("stalled proposal: got %v, want ErrUnknown", err)
-	}
-	eventually(t, "the old leader becomes a follower", func() bool { return members[0].State() == Follower })
-	waitForConvergence(t, members)
+	synctest.Test(t, func(t *testing.T) {
+		members := newTestNodes(t)
+		faults := injectFaults(members[0])
+		members[0].startTiming.DiskStuck = time.Hour
+		members[0].mustStart(true)
+		members[0].waitLeading()
+		for _, m := range members[1:] {
+			m.join(members[0])
+		}
+		release := faults.Stall(t)
+		hanging := members[0].Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
+		rest := members[1:]
+		eventually(t, "the remaining nodes commit an entry", func() bool { return waitForLeader(t, rest).propose(2) == nil })
+		release()
+		if err := hanging.Err(); !errors.Is(err, ErrUnknown) {
+			t.Errorf("stalled proposal: got %v, want ErrUnknown", err)
+		}
+		eventually(t, "the old leader becomes a follower", func() bool { return members[0].State() == Follower })
+		waitForConvergence(t, members)
+	})
 }
 
 func TestStuckDiskStopsNode(t *testing.T) {
-	m := newTestNode(t)
-	faults := injectFaults(m)
-	inner := m.configure
-	m.configure = func(c *Config) {
-		inner(c)
-		c.Timing.DiskSlow, c.Timing.DiskStuck = 100*time.Millisecond, 300*time.Millisecond
-	}
-	m.mustStart(true)
-	m.waitLeading()
-	release := faults.Stall(t)
-	m.Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
-	if err := m.waitFatal(); datadir.IsCorruption(err) || !strings.Contains(err.Error(), "append to the log did not finish") {
-		t.Errorf("unexpected fatal error: %v", err)
-	}
-	if err := m.Close(); err == nil || !strings.Contains(err.Error(), "did not close") {
-		t.Errorf("close: %v", err)
-	}
-	release()
-	m.kill()
-	eventually(t, "the node restarts", func() bool { return m.start(false) == nil })
-	t.Cleanup(m.kill)
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		faults := injectFaults(m)
+		m.mustStart(true)
+		m.waitLeading()
+		release := faults.Stall(t)
+		m.Propose(logcodec.Entry{Proposal: 1, Version: 1, Commands: openSessionCommands(1)})
+		if err := m.waitFatal(); datadir.IsCorruption(err) || !strings.Contains(err.Error(), "append to the log did not finish") {
+			t.Errorf("unexpected fatal error: %v", err)
+		}
+		if err := m.Close(); err == nil || !strings.Contains(err.Error(), "did not close") {
+			t.Errorf("close: %v", err)
+		}
+		release()
+		m.kill()
+		synctest.Wait() // until the abandoned Close has unlocked the directory
+		m.mustStart(false)
+	})
 }

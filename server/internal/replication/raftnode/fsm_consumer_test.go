@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 )
@@ -27,35 +28,37 @@ func (j *fakeJournal) Sync() error {
 
 // HF-17.3
 func TestSnapshotRequiresSyncedJournal(t *testing.T) {
-	var j *fakeJournal
-	m := newTestNode(t)
-	m.configure = func(c *Config) { j = &fakeJournal{}; c.Consumer = j }
-	restart := func() {
-		m.mustClose()
-		m.mustStart(false)
+	synctest.Test(t, func(t *testing.T) {
+		var j *fakeJournal
+		m := newTestNode(t)
+		m.configure = func(c *Config) { j = &fakeJournal{}; c.Consumer = j }
+		restart := func() {
+			m.mustClose()
+			m.mustStart(false)
+			m.waitLeading()
+		}
+		m.mustStart(true)
 		m.waitLeading()
-	}
-	m.mustStart(true)
-	m.waitLeading()
-	if err := errors.Join(m.propose(1), m.Move(t.Context(), m.ID(), m.addr)); err != nil {
-		t.Fatal(err)
-	}
-	applied, configured := j.applied.Load(), j.configured.Load()
+		if err := errors.Join(m.propose(1), m.Move(t.Context(), m.ID(), m.addr)); err != nil {
+			t.Fatal(err)
+		}
+		applied, configured := j.applied.Load(), j.configured.Load()
 
-	j.failing.Store(true)
-	if m.Snapshot(t.Context()) == nil {
-		t.Error("a snapshot succeeded although the journal was not synced")
-	}
-	restart()
-	if j.applied.Load() != applied || j.configured.Load() != configured {
-		t.Errorf("replayed entries %d and %d, want %d and %d", j.applied.Load(), j.configured.Load(), applied, configured)
-	}
+		j.failing.Store(true)
+		if m.Snapshot(t.Context()) == nil {
+			t.Error("a snapshot succeeded although the journal was not synced")
+		}
+		restart()
+		if j.applied.Load() != applied || j.configured.Load() != configured {
+			t.Errorf("replayed entries %d and %d, want %d and %d", j.applied.Load(), j.configured.Load(), applied, configured)
+		}
 
-	if err := m.Snapshot(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	restart()
-	if got := j.restored.Load(); got != configured || got <= applied {
-		t.Errorf("restored up to entry %d, want the membership entry %d", got, configured)
-	}
+		if err := m.Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		restart()
+		if got := j.restored.Load(); got != configured || got <= applied {
+			t.Errorf("restored up to entry %d, want the membership entry %d", got, configured)
+		}
+	})
 }

@@ -35,34 +35,36 @@ func (o applyHook) Applied(a *journal.Entry) { o.applied(a) }
 // HF-10.5: during shutdown, hashicorp/raft drops each committed batch with probability 1/2 and may
 // deliver the next one. Without fsm.halted, about one round in three applies entries after a gap.
 func TestShutdownDoesNotApplyEntriesAfterAGap(t *testing.T) {
-	const entries, rounds = 6 * maxAppendEntries, 20
-	m := newTestNode(t)
-	m.mustStart(true)
-	m.waitLeading()
-	for i := range uint64(entries) {
-		if err := m.propose(i + 1); err != nil {
-			t.Fatal(err)
-		}
-	}
-	last := m.AppliedIndex()
-	m.mustClose()
-
-	for round := range rounds {
-		for i, proposal := range shutDownDuringReplay(m, last) {
-			if proposal != uint64(i) {
-				t.Fatalf("round %d: proposal %d was applied directly after %d", round, proposal, i-1)
+	testWithKnownLeak(t, func(t *testing.T) {
+		const entries, rounds = 6 * maxAppendEntries, 20
+		m := newTestNode(t)
+		m.mustStart(true)
+		m.waitLeading()
+		for i := range uint64(entries) {
+			if err := m.propose(i + 1); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}
+		last := m.AppliedIndex()
+		m.mustClose()
 
-	m.configure = nil
-	m.mustStart(false)
-	m.waitLeading()
-	for i := range uint64(entries) {
-		if _, ok := m.recorder.find(i + 1); !ok {
-			t.Fatalf("proposal %d is missing after a restart", i+1)
+		for round := range rounds {
+			for i, proposal := range shutDownDuringReplay(m, last) {
+				if proposal != uint64(i) {
+					t.Fatalf("round %d: proposal %d was applied directly after %d", round, proposal, i-1)
+				}
+			}
 		}
-	}
+
+		m.configure = nil
+		m.mustStart(false)
+		m.waitLeading()
+		for i := range uint64(entries) {
+			if _, ok := m.recorder.find(i + 1); !ok {
+				t.Fatalf("proposal %d is missing after a restart", i+1)
+			}
+		}
+	})
 }
 
 // shutDownDuringReplay restarts m and shuts Raft down between the first and the second batch of the

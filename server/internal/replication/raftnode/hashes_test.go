@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -62,49 +63,51 @@ func TestHashRingKeepsLatestCheckpoints(t *testing.T) {
 
 // HF-10.5: a replica that diverges from the majority stops and marks its directory.
 func TestDivergentReplicaStops(t *testing.T) {
-	members := startCluster(t, nil)
-	leader := members[0]
-	nodes := map[string]*Node{}
-	for _, m := range members {
-		nodes[m.ID()] = m.Node
-	}
-	ask := func(_ context.Context, m Member) ([]Checkpoint, error) { return nodes[m.ID].StateHashes(), nil }
-	ctx, cancel := context.WithCancel(t.Context())
-	var checking sync.WaitGroup
-	defer checking.Wait()
-	defer cancel()
-	for _, n := range nodes {
-		checking.Go(func() { n.CheckHashes(ctx, 5*time.Millisecond, ask) })
-	}
-	divergent := members[2]
-	if err := divergent.WaitApplied(ctx, leader.raft.LastIndex()); err != nil { // no entry may be in flight
-		t.Fatal(err)
-	}
-	divergent.fsm.mu.Lock()
-	divergent.fsm.table.Apply(divergentBatch)
-	divergent.fsm.mu.Unlock()
-	for i := range uint64(2 * checkpointInterval) {
-		if err := leader.propose(i + 1); err != nil {
+	synctest.Test(t, func(t *testing.T) {
+		members := startCluster(t, nil)
+		leader := members[0]
+		nodes := map[string]*Node{}
+		for _, m := range members {
+			nodes[m.ID()] = m.Node
+		}
+		ask := func(_ context.Context, m Member) ([]Checkpoint, error) { return nodes[m.ID].StateHashes(), nil }
+		ctx, cancel := context.WithCancel(t.Context())
+		var checking sync.WaitGroup
+		defer checking.Wait()
+		defer cancel()
+		for _, n := range nodes {
+			checking.Go(func() { n.CheckHashes(ctx, 5*time.Millisecond, ask) })
+		}
+		divergent := members[2]
+		if err := divergent.WaitApplied(ctx, leader.raft.LastIndex()); err != nil { // no entry may be in flight
 			t.Fatal(err)
 		}
-	}
-	err := divergent.waitFatal()
-	if !datadir.IsCorruption(err) || !strings.Contains(err.Error(), "state diverged from the majority") {
-		t.Errorf("unexpected fatal error: %v", err)
-	}
-	divergent.kill()
-	var start *datadir.StartError
-	if err := divergent.start(false); !errors.As(err, &start) || start.Failure != datadir.Corrupt {
-		t.Errorf("restart was not rejected as expected: %v", err)
-	}
-	for _, m := range members[:2] {
-		select {
-		case err := <-m.fatalErr:
-			t.Errorf("a good replica stopped: %v", err)
-		default:
+		divergent.fsm.mu.Lock()
+		divergent.fsm.table.Apply(divergentBatch)
+		divergent.fsm.mu.Unlock()
+		for i := range uint64(2 * checkpointInterval) {
+			if err := leader.propose(i + 1); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if err := leader.propose(1000); err != nil {
-		t.Errorf("proposal on the remaining nodes failed: %v", err)
-	}
+		err := divergent.waitFatal()
+		if !datadir.IsCorruption(err) || !strings.Contains(err.Error(), "state diverged from the majority") {
+			t.Errorf("unexpected fatal error: %v", err)
+		}
+		divergent.kill()
+		var start *datadir.StartError
+		if err := divergent.start(false); !errors.As(err, &start) || start.Failure != datadir.Corrupt {
+			t.Errorf("restart was not rejected as expected: %v", err)
+		}
+		for _, m := range members[:2] {
+			select {
+			case err := <-m.fatalErr:
+				t.Errorf("a good replica stopped: %v", err)
+			default:
+			}
+		}
+		if err := leader.propose(1000); err != nil {
+			t.Errorf("proposal on the remaining nodes failed: %v", err)
+		}
+	})
 }

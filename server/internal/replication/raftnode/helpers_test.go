@@ -10,8 +10,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/journal"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
@@ -25,12 +28,8 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
-// Clusters need timeouts that tolerate a busy machine. A single node cannot lose its leadership, so
-// its timeouts can be short.
-var (
-	clusterTiming = Timing{Heartbeat: 500 * time.Millisecond, Election: 500 * time.Millisecond, Lease: 500 * time.Millisecond}
-	singleTiming  = Timing{Heartbeat: 25 * time.Millisecond, Election: 25 * time.Millisecond, Lease: 25 * time.Millisecond}
-)
+// network connects the nodes of all tests.
+var network = new(memnet.Network)
 
 const testTimeout = 30 * time.Second
 
@@ -43,7 +42,7 @@ type testNode struct {
 	startTiming Timing
 	configure   func(*Config)
 	key         encryption.KeySource
-	network     peerport.Network // nil for real sockets
+	network     peerport.Network
 
 	*Node
 	port     *peerport.Port
@@ -135,17 +134,19 @@ func readImage(t *testing.T, dir string) diskImage {
 	return diskImage{database, walBytes}
 }
 
-func newTestNode(t testing.TB) *testNode {
-	return &testNode{t: t, path: filepath.Join(t.TempDir(), "data"), addr: ports.For(t), startTiming: singleTiming}
+// newTestNode returns an unstarted node for a synctest bubble.
+func newTestNode(t *testing.T) *testNode {
+	return &testNode{t: t, path: filepath.Join(memdir.New(t), "data"), addr: network.FreeAddr(), network: network, startTiming: LAN}
 }
 
-// newTestNodes returns three unstarted nodes with clusterTiming.
+// newTestNodes returns three unstarted nodes.
 func newTestNodes(t *testing.T) []*testNode {
-	members := []*testNode{newTestNode(t), newTestNode(t), newTestNode(t)}
-	for _, m := range members {
-		m.startTiming = clusterTiming
-	}
-	return members
+	return []*testNode{newTestNode(t), newTestNode(t), newTestNode(t)}
+}
+
+// newSystemNode returns an unstarted node with a real disk and socket, for measurements.
+func newSystemNode(t testing.TB) *testNode {
+	return &testNode{t: t, path: filepath.Join(t.TempDir(), "data"), addr: ports.For(t), startTiming: LAN}
 }
 
 func (m *testNode) openDir() (*datadir.Dir, error) {
@@ -229,6 +230,15 @@ func (m *testNode) waitFatal() error {
 
 var eventually = poll.Poller{Interval: 2 * time.Millisecond, Timeout: testTimeout}.Until
 
+// immediately fails the test unless done is true once the nodes are idle, without any time passing.
+func immediately(t testing.TB, what string, done func() bool) {
+	t.Helper()
+	synctest.Wait()
+	if !done() {
+		t.Fatalf("want without delay: %s", what)
+	}
+}
+
 func (m *testNode) waitLeading() {
 	m.t.Helper()
 	eventually(m.t, "the node becomes leader", func() bool { return m.recorder.isLeading() })
@@ -250,14 +260,13 @@ var divergentBatch = lockcmd.Batch{Index: 1, Version: 1, Commands: openSessionCo
 // startCluster starts three voters, of which the first is the leader.
 func startCluster(t *testing.T, cfg func(*Config)) []*testNode {
 	t.Helper()
-	return startClusterOn(t, nil, cfg)
+	return startMembers(cfg, newTestNodes(t)...)
 }
 
-func startClusterOn(t *testing.T, network peerport.Network, cfg func(*Config)) []*testNode {
-	t.Helper()
-	members := newTestNodes(t)
+// startMembers makes a cluster of unstarted nodes.
+func startMembers(cfg func(*Config), members ...*testNode) []*testNode {
 	for i, m := range members {
-		m.configure, m.network = cfg, network
+		m.configure = cfg
 		if i == 0 {
 			m.mustStart(true)
 			m.waitLeading()

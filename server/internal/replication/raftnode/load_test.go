@@ -51,7 +51,7 @@ func TestLeaderStaysUnderFullLoad(t *testing.T) {
 // disk. It reports whether the leader kept its term.
 func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 	t.Helper()
-	members := startCluster(t, func(c *Config) { c.Timing = LAN; c.SnapshotBytes = 16 << 20 })
+	members := startMembers(nil, newSystemNode(t), newSystemNode(t), newSystemNode(t))
 	defer func() {
 		for _, m := range members {
 			m.kill()

@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logcodec"
@@ -64,7 +66,7 @@ func readTestLog(t *testing.T, dir string) []LogRecord {
 }
 
 func TestReadLogShowsEveryKindOfEntry(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	writeTestLog(t, dir)
 	records := readTestLog(t, dir)
 	if len(records) != 3 {
@@ -87,7 +89,7 @@ func TestReadLogShowsEveryKindOfEntry(t *testing.T) {
 }
 
 func TestReadLogContinuesAfterCorruptEntry(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	writeTestLog(t, dir)
 	store, err := openStore(dir)
 	if err != nil {
@@ -112,7 +114,7 @@ func TestReadLogContinuesAfterCorruptEntry(t *testing.T) {
 
 // A follower that installed a snapshot can have a gap between its old entries and the snapshot.
 func TestReadLogSkipsGapCoveredBySnapshot(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	writeTestLog(t, dir)
 	store, err := openStore(dir)
 	if err != nil {
@@ -148,7 +150,7 @@ func TestReadLogSkipsGapCoveredBySnapshot(t *testing.T) {
 }
 
 func TestReadLogShowsDatabaseDespiteCorruptWAL(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	writeTestLog(t, dir)
 	store, err := openStore(dir)
 	if err != nil {
@@ -179,18 +181,20 @@ func TestReadLogShowsDatabaseDespiteCorruptWAL(t *testing.T) {
 }
 
 func TestReadLogRejectsLockedOrEmptyDirectory(t *testing.T) {
-	dir := t.TempDir()
-	writeTestLog(t, dir)
-	db, err := bbolt.Open(filepath.Join(dir, datadir.DatabaseFile), 0o600, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = db.Close() }()
-	for d, want := range map[string]datadir.StartFailure{dir: datadir.InUse, t.TempDir(): datadir.Inaccessible} {
-		err := ReadLog(t.Context(), d, encryption.KeySource{}, func(LogRecord) error { return nil })
-		var se *datadir.StartError
-		if !errors.As(err, &se) || se.Failure != want {
-			t.Errorf("got %v, want failure %d", err, want)
+	synctest.Test(t, func(t *testing.T) {
+		dir := memdir.New(t)
+		writeTestLog(t, dir)
+		db, err := bbolt.Open(filepath.Join(dir, datadir.DatabaseFile), 0o600, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
+		defer func() { _ = db.Close() }()
+		for d, want := range map[string]datadir.StartFailure{dir: datadir.InUse, memdir.New(t): datadir.Inaccessible} {
+			err := ReadLog(t.Context(), d, encryption.KeySource{}, func(LogRecord) error { return nil })
+			var se *datadir.StartError
+			if !errors.As(err, &se) || se.Failure != want {
+				t.Errorf("got %v, want failure %d", err, want)
+			}
+		}
+	})
 }

@@ -145,7 +145,7 @@ func (h *scriptedNode) expectMembers(members int) {
 // newPeerTransport returns a transport without a node. It can receive requests and ask for votes.
 func newPeerTransport(t testing.TB, node, cluster string) (*transport.Transport, *peerport.Port) {
 	t.Helper()
-	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: node, ClusterID: cluster, Logger: discardLogger()})
+	port, err := peerport.Listen(peerport.Config{Listen: network.FreeAddr(), Network: network, NodeID: node, ClusterID: cluster, Logger: discardLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func heartbeatRequest(term uint64) *raft.AppendEntriesRequest {
 // newRawTransport returns an unwrapped Raft transport that can dial the nodes of cluster.
 func newRawTransport(t testing.TB, cluster string) *raft.NetworkTransport {
 	t.Helper()
-	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: "n-probe", ClusterID: cluster, Logger: discardLogger()})
+	port, err := peerport.Listen(peerport.Config{Listen: network.FreeAddr(), Network: network, NodeID: "n-probe", ClusterID: cluster, Logger: discardLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func BenchmarkRestart(b *testing.B) {
 		tail int // locks acquired after the snapshot
 	}{{"snapshot", 0}, {"log", restartLocks / 4}} {
 		b.Run(c.name, func(b *testing.B) {
-			m := newTestNode(b)
+			m := newSystemNode(b)
 			m.mustStart(true)
 			m.waitLeading()
 			m.recorder.disable()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -45,7 +46,7 @@ func TestStartErrors(t *testing.T) {
 		name    string
 		prepare func(t *testing.T) *testNode
 		failure datadir.StartFailure
-		message string // $TERM stands for the node's last leader term, which varies
+		message string // $TERM stands for the node's last leader term
 	}{
 		{"neither bootstrapped nor joined", func(t *testing.T) *testNode { return newTestNode(t) }, datadir.NotInitialized, "does not belong to a cluster yet"},
 		{"in use", func(t *testing.T) *testNode {
@@ -210,139 +211,155 @@ func TestStartErrors(t *testing.T) {
 		}, datadir.Inaccessible, "cannot be created"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := c.prepare(t)
-			if strings.Contains(c.message, "$TERM") {
-				c.message = strings.ReplaceAll(c.message, "$TERM", fmt.Sprint(slices.Max(m.recorder.leaderTerms)))
-			}
-			err := m.start(false)
-			var start *datadir.StartError
-			if !errors.As(err, &start) {
-				t.Fatalf("unexpected error value: %v", err)
-			}
-			if start.Failure != c.failure || !strings.Contains(err.Error(), c.message) || start.Hint() == "" {
-				t.Errorf("failure %d, %q, want %d and %q", start.Failure, err, c.failure, c.message)
-			}
-			if !strings.Contains(err.Error(), m.path) {
-				t.Errorf("%q does not name the directory", err)
-			}
-			if _, err := os.Lstat(filepath.Join(m.path, datadir.LockFile)); err == nil && c.failure == datadir.ForeignFiles {
-				t.Error("lock file was created in a foreign directory")
-			}
+			synctest.Test(t, func(t *testing.T) {
+				m := c.prepare(t)
+				if strings.Contains(c.message, "$TERM") {
+					c.message = strings.ReplaceAll(c.message, "$TERM", fmt.Sprint(slices.Max(m.recorder.leaderTerms)))
+				}
+				err := m.start(false)
+				var start *datadir.StartError
+				if !errors.As(err, &start) {
+					t.Fatalf("unexpected error value: %v", err)
+				}
+				if start.Failure != c.failure || !strings.Contains(err.Error(), c.message) || start.Hint() == "" {
+					t.Errorf("failure %d, %q, want %d and %q", start.Failure, err, c.failure, c.message)
+				}
+				if !strings.Contains(err.Error(), m.path) {
+					t.Errorf("%q does not name the directory", err)
+				}
+				if _, err := os.Lstat(filepath.Join(m.path, datadir.LockFile)); err == nil && c.failure == datadir.ForeignFiles {
+					t.Error("lock file was created in a foreign directory")
+				}
+			})
 		})
 	}
 }
 
 func TestStartFailsWhenPortIsInUse(t *testing.T) {
-	m := stoppedNode(t)
-	other, err := peerport.Listen(peerport.Config{Listen: m.addr, NodeID: "n-x", Logger: discardLogger()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var taken *peerport.ListenError
-	if err := m.start(false); !errors.As(err, &taken) || !taken.InUse {
-		t.Errorf("unexpected error value: %v", err)
-	}
-	_ = other.Close()
-	m.mustStart(false) // the directory must have been unlocked
-}
-
-func TestFailedStartReleasesDirectoryAndPort(t *testing.T) {
-	m := newTestNode(t)
-	for range 2 {
-		var start *datadir.StartError
-		if err := m.start(false); !errors.As(err, &start) || start.Failure != datadir.NotInitialized {
-			t.Fatalf("unexpected error value: %v", err)
-		}
-	}
-	m.mustStart(true)
-}
-
-func TestWipedDirectoryIsANewNode(t *testing.T) {
-	m := stoppedNode(t)
-	id := func() string {
-		d, err := datadir.Open(m.path)
+	synctest.Test(t, func(t *testing.T) {
+		m := stoppedNode(t)
+		other, err := peerport.Listen(peerport.Config{Listen: m.addr, Network: network, NodeID: "n-x", Logger: discardLogger()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = d.Close() }()
-		return d.NodeID()
-	}
-	before := id()
-	if again := id(); again != before {
-		t.Errorf("node %s became %s", before, again)
-	}
-	if err := os.RemoveAll(m.path); err != nil {
-		t.Fatal(err)
-	}
-	if after := id(); after == before || after == "" {
-		t.Errorf("node ID after the wipe = %q, want a new one", after)
-	}
+		var taken *peerport.ListenError
+		if err := m.start(false); !errors.As(err, &taken) || !taken.InUse {
+			t.Errorf("unexpected error value: %v", err)
+		}
+		_ = other.Close()
+		m.mustStart(false) // the directory must have been unlocked
+	})
+}
+
+func TestFailedStartReleasesDirectoryAndPort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		for range 2 {
+			var start *datadir.StartError
+			if err := m.start(false); !errors.As(err, &start) || start.Failure != datadir.NotInitialized {
+				t.Fatalf("unexpected error value: %v", err)
+			}
+		}
+		m.mustStart(true)
+	})
+}
+
+func TestWipedDirectoryIsANewNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := stoppedNode(t)
+		id := func() string {
+			d, err := datadir.Open(m.path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer func() { _ = d.Close() }()
+			return d.NodeID()
+		}
+		before := id()
+		if again := id(); again != before {
+			t.Errorf("node %s became %s", before, again)
+		}
+		if err := os.RemoveAll(m.path); err != nil {
+			t.Fatal(err)
+		}
+		if after := id(); after == before || after == "" {
+			t.Errorf("node ID after the wipe = %q, want a new one", after)
+		}
+	})
 }
 
 func TestBootstrapIsIdempotent(t *testing.T) {
-	m := stoppedNode(t)
-	m.mustStart(true)
-	m.waitLeading()
-	if _, ok := m.recorder.find(1); !ok {
-		t.Error("existing entry was lost")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := stoppedNode(t)
+		m.mustStart(true)
+		m.waitLeading()
+		if _, ok := m.recorder.find(1); !ok {
+			t.Error("existing entry was lost")
+		}
+	})
 }
 
 // A failure during the first start must not leave a node that looks bootstrapped but has no voters.
 func TestInterruptedBootstrapIsRetried(t *testing.T) {
-	m := newTestNode(t)
-	faults := injectFaults(m)
-	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
-	if err := m.start(true); err == nil {
-		t.Fatal("start succeeded although the log write failed")
-	}
-	faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = nil })
-	m.mustStart(true)
-	m.waitLeading()
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		faults := injectFaults(m)
+		faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = func([]*raft.Log) error { return errDisk } })
+		if err := m.start(true); err == nil {
+			t.Fatal("start succeeded although the log write failed")
+		}
+		faults.Configure(func(f *storetest.FaultStore) { f.OnStoreLogs = nil })
+		m.mustStart(true)
+		m.waitLeading()
+	})
 }
 
 // HF-6.1: a joining node restarted with Bootstrap must not create a second cluster with the same
 // ID.
 func TestJoiningNodeIgnoresBootstrap(t *testing.T) {
-	m := newTestNode(t)
-	dir, err := datadir.Open(m.path)
-	if err == nil {
-		err = errors.Join(dir.Join("c-1"), dir.Close())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		m.mustStart(true)
-		if members := m.Members(); len(members) != 0 || m.ClusterID() != "c-1" {
-			t.Errorf("cluster %s with members %v", m.ClusterID(), members)
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		dir, err := datadir.Open(m.path)
+		if err == nil {
+			err = errors.Join(dir.Join("c-1"), dir.Close())
 		}
-		m.kill()
-	}
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			m.mustStart(true)
+			if members := m.Members(); len(members) != 0 || m.ClusterID() != "c-1" {
+				t.Errorf("cluster %s with members %v", m.ClusterID(), members)
+			}
+			m.kill()
+		}
+	})
 }
 
 // HF-10.1: a process killed between a write and its sync leaves an entry only in the page cache.
 // The next process would acknowledge that entry, so it must make it durable first.
 func TestStartupMakesRecoveredEntriesDurable(t *testing.T) {
-	m := newTestNode(t)
-	m.mustStart(true)
-	m.waitLeading()
-	if err := m.propose(1); err != nil {
-		t.Fatal(err)
-	}
-	synced := readImage(t, m.path).wal
-	if err := m.propose(2); err != nil {
-		t.Fatal(err)
-	}
-	m.kill()
-	m.startTiming = Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour} // avoid writes caused by timeouts
-	m.mustStart(false)
-	m.kill()
-	m.writeFile(datadir.WALFile, string(synced))
-	m.startTiming = singleTiming
-	m.mustStart(false)
-	m.waitLeading()
-	if _, ok := m.recorder.find(2); !ok {
-		t.Error("recovered entry was lost after a simulated power failure")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		m := newTestNode(t)
+		m.mustStart(true)
+		m.waitLeading()
+		if err := m.propose(1); err != nil {
+			t.Fatal(err)
+		}
+		synced := readImage(t, m.path).wal
+		if err := m.propose(2); err != nil {
+			t.Fatal(err)
+		}
+		m.kill()
+		m.startTiming = Timing{Heartbeat: time.Hour, Election: time.Hour, Lease: time.Hour} // avoid writes caused by timeouts
+		m.mustStart(false)
+		m.kill()
+		m.writeFile(datadir.WALFile, string(synced))
+		m.startTiming = LAN
+		m.mustStart(false)
+		m.waitLeading()
+		if _, ok := m.recorder.find(2); !ok {
+			t.Error("recovered entry was lost after a simulated power failure")
+		}
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -14,22 +15,24 @@ import (
 
 // HF-23.7: a start must not turn an emptied database into a new one, from which a recovery would lose entries.
 func TestEmptiedDatabaseCountsAsMissing(t *testing.T) {
-	withSnapshot, _ := stoppedNodeWithSnapshot(t)
-	for name, m := range map[string]*testNode{"with a snapshot": withSnapshot, "without one": stoppedNode(t)} {
-		m.mustStart(false)
-		m.mustClose() // empties the WAL, whose entries would reveal the loss
-		if err := os.Truncate(filepath.Join(m.path, datadir.DatabaseFile), 0); err != nil {
-			t.Fatal(err)
-		}
-		startErr := m.start(false)
-		_, readErr := ReadState(t.Context(), m.path, encryption.KeySource{}, 0)
-		logErr := ReadLog(t.Context(), m.path, encryption.KeySource{}, func(LogRecord) error { return nil })
-		for what, err := range map[string]error{"start": startErr, "ReadState": readErr, "ReadLog": logErr} {
-			if !strings.Contains(fmt.Sprint(err), "log (raft.db)") {
-				t.Errorf("%s: %s returned %v, want a missing log", name, what, err)
+	synctest.Test(t, func(t *testing.T) {
+		withSnapshot, _ := stoppedNodeWithSnapshot(t)
+		for name, m := range map[string]*testNode{"with a snapshot": withSnapshot, "without one": stoppedNode(t)} {
+			m.mustStart(false)
+			m.mustClose() // empties the WAL, whose entries would reveal the loss
+			if err := os.Truncate(filepath.Join(m.path, datadir.DatabaseFile), 0); err != nil {
+				t.Fatal(err)
+			}
+			startErr := m.start(false)
+			_, readErr := ReadState(t.Context(), m.path, encryption.KeySource{}, 0)
+			logErr := ReadLog(t.Context(), m.path, encryption.KeySource{}, func(LogRecord) error { return nil })
+			for what, err := range map[string]error{"start": startErr, "ReadState": readErr, "ReadLog": logErr} {
+				if !strings.Contains(fmt.Sprint(err), "log (raft.db)") {
+					t.Errorf("%s: %s returned %v, want a missing log", name, what, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 // HF-23.7: entries are replayed only if they continue the snapshot.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -60,11 +61,12 @@ func TestDiscardedChangesAreReported(t *testing.T) {
 
 // HF-23.8: otherwise the same --before-index would be valid again, and discard entries of the new epoch.
 func TestDiscardedIndexesAreNotReused(t *testing.T) {
-	t.Parallel()
-	src, opts := newSource(1), Options{Dir: t.TempDir()}
-	src.Discarded = &Discarded{First: 9, Last: 12} // entry 8 had no commands
-	mustRun(t, src, opts)
-	if _, _, err := ReadDir(t.Context(), opts.Dir, opts.Key, 9); !strings.Contains(fmt.Sprint(err), "covers the entries up to 13") {
-		t.Errorf("got %v, want a refusal", err)
-	}
+	testIn2027(t, func(t *testing.T) {
+		src, opts := newSource(1), Options{Dir: memdir.New(t)}
+		src.Discarded = &Discarded{First: 9, Last: 12} // entry 8 had no commands
+		mustRun(t, src, opts)
+		if _, _, err := ReadDir(t.Context(), opts.Dir, opts.Key, 9); !strings.Contains(fmt.Sprint(err), "covers the entries up to 13") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+	})
 }

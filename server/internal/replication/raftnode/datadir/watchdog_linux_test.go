@@ -21,20 +21,22 @@ func TestWatchdogToleratesProcessPause(t *testing.T) {
 		}
 		return
 	}
-	slow, stuck := make(chan struct{}), make(chan error, 1)
-	w := &Watchdog{SlowAfter: time.Second, StuckAfter: 3 * time.Second,
-		OnSlow: func() { close(slow) }, OnStuck: func(err error) { stuck <- err }}
-	pause := fmt.Sprintf("kill -STOP %d; sleep 3.1; kill -CONT %[1]d", os.Getpid())
-	err := w.Watch("a write", func() error {
-		defer func() { <-slow; time.Sleep(50 * time.Millisecond) }() // let overdue timers fire
-		return exec.CommandContext(t.Context(), "sh", "-c", pause).Run()
+	const pause = 2100 * time.Millisecond
+	stuck := make(chan time.Time, 1)
+	w := &Watchdog{SlowAfter: time.Second, StuckAfter: 2 * time.Second, OnSlow: func() {}, OnStuck: func(error) { stuck <- time.Now() }}
+	start := time.Now()
+	_ = w.Watch("a write", func() error {
+		script := fmt.Sprintf("kill -STOP %d; sleep %g; kill -CONT %[1]d", os.Getpid(), pause.Seconds())
+		if err := exec.CommandContext(t.Context(), "sh", "-c", script).Run(); err != nil {
+			t.Fatal(err)
+		}
+		want := w.StuckAfter
+		if time.Since(start)-pause < w.SlowAfter { // the pause began before the write was slow
+			want += pause - w.SlowAfter
+		}
+		if got := (<-stuck).Sub(start); got < want {
+			t.Errorf("the disk was reported as stuck after %v, want at least %v", got, want)
+		}
+		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case err := <-stuck:
-		t.Error(err)
-	case <-time.After(w.StuckAfter): // OnStuck must not fire late either
-	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
@@ -22,7 +23,7 @@ func TestForgedEntryIsRejected(t *testing.T) {
 		"other term":  func(l *raft.Log) { l.Term++ },
 		"other type":  func(l *raft.Log) { l.Type = raft.LogNoop },
 	} {
-		s := openStores(t, t.TempDir())
+		s := openStores(t, memdir.New(t))
 		s.cipher = encryptiontest.NewKeyring(t)
 		s.append(t, 1, 1, 1)
 		var l raft.Log
@@ -54,7 +55,7 @@ func (c delayedCipher) Decrypt(ciphertext, associatedData []byte) ([]byte, error
 
 func TestKeyRetiredDuringReadIsNotCorruption(t *testing.T) {
 	t.Parallel()
-	s, keys := openStores(t, t.TempDir()), encryptiontest.NewKeyring(t)
+	s, keys := openStores(t, memdir.New(t)), encryptiontest.NewKeyring(t)
 	s.cipher = delayedCipher{keys, func() {
 		if err := errors.Join(keys.Rotate(t.Context()), s.DeleteRange(0, 1), keys.Retire(t.Context(), keys.Status().Primary)); err != nil {
 			t.Error(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
@@ -16,7 +17,7 @@ import (
 
 func TestStoreLogRoundTrip(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	want := raft.Log{Index: 3, Term: 2, Type: raft.LogConfiguration, Data: []byte("d"), Extensions: []byte("ext")}
 	stored := want
 	if err := s.StoreLog(&stored); err != nil {
@@ -39,7 +40,7 @@ func TestStoreLogRoundTrip(t *testing.T) {
 
 func TestGetLogDetectsBitFlips(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 1, 6)
 	var before raft.Log
 	if err := s.GetLog(1, &before); err != nil {
@@ -64,7 +65,7 @@ func TestGetLogDetectsBitFlips(t *testing.T) {
 
 func TestGetLogDetectsEntryAtWrongIndex(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 2, 1)
 	_ = s.faults.Close()
 	storetest.UpdateBucket(t, s.path, "logs", func(b *bbolt.Bucket) error {
@@ -81,7 +82,7 @@ func TestGetLogDetectsEntryAtWrongIndex(t *testing.T) {
 // not make the checksum match.
 func TestVerifyDetectsCorruptFieldName(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 3, 1)
 	_ = s.faults.Close()
 	storetest.UpdateBucket(t, s.path, "logs", func(b *bbolt.Bucket) error {
@@ -99,7 +100,7 @@ func TestInterruptedDeleteLeavesNoGap(t *testing.T) {
 		"prefix": {1, n - 50, deleteChunkSize + 1, n},
 		"suffix": {50, n, 1, n - deleteChunkSize},
 	} {
-		s := openStores(t, t.TempDir())
+		s := openStores(t, memdir.New(t))
 		s.append(t, 1, n, 1)
 		chunks := 0
 		s.faults.Configure(func(f *storetest.FaultStore) {
@@ -127,7 +128,7 @@ func TestDeleteRangeBounds(t *testing.T) {
 	for _, c := range [][4]uint64{ // from, to, and the first and last remaining index
 		{1, n - 1, n, n}, {0, 10, 11, n}, {n, n, 1, n - 1}, {2, n, 1, 1}, {deleteChunkSize, n, 1, deleteChunkSize - 1},
 	} {
-		s := openStores(t, t.TempDir())
+		s := openStores(t, memdir.New(t))
 		s.append(t, 1, n, 1)
 		if err := s.DeleteRange(c[0], c[1]); err != nil {
 			t.Fatal(err)
@@ -142,7 +143,7 @@ func TestDeleteRangeBounds(t *testing.T) {
 // With a conflicting log, Raft would request the same snapshot forever.
 func TestLogThatContradictsTheSnapshotIsDropped(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 20, 1)
 	if err := s.start(10, 1); err != nil {
 		t.Fatal(err)
@@ -161,7 +162,7 @@ func TestLogThatContradictsTheSnapshotIsDropped(t *testing.T) {
 // This state follows a crash between installing a snapshot and truncating the log.
 func TestLogThatEndsBeforeTheSnapshotIsDropped(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 9, 1)
 	if err := s.start(10, 2); err != nil {
 		t.Fatal(err)
@@ -175,7 +176,7 @@ func TestLogThatEndsBeforeTheSnapshotIsDropped(t *testing.T) {
 // second node of three.
 func TestVerifyDetectsCorruptionBelowSnapshot(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 20, 1)
 	_ = s.faults.Close()
 	storetest.FlipBit(t, s.path, "logs", storetest.LogKey(3), 200)
@@ -187,7 +188,7 @@ func TestVerifyDetectsCorruptionBelowSnapshot(t *testing.T) {
 // Raft would panic on such a log at every start.
 func TestVerifyDetectsGapBetweenSnapshotAndLog(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 12, 20, 1)
 	if err := s.start(11, 1); err != nil {
 		t.Errorf("log that continues the snapshot was rejected: %v", err)
@@ -203,7 +204,7 @@ func TestDropStaleResumesAfterCrash(t *testing.T) {
 	t.Parallel()
 	const snapshot, last = deleteChunkSize - 24, 2*deleteChunkSize + 7 // the first chunk would include the snapshot's index
 	for deletes := range 3 {
-		s := openStores(t, t.TempDir())
+		s := openStores(t, memdir.New(t))
 		s.append(t, 1, last, 1)
 		left := deletes
 		s.faults.Configure(func(f *storetest.FaultStore) {
@@ -233,7 +234,7 @@ func TestDropStaleResumesAfterCrash(t *testing.T) {
 
 func TestVerifyAllowsGapOnlyBelowSnapshot(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 1, 5, 1)
 	s.append(t, 11, 20, 1)
 	if err := s.start(10, 1); err != nil {
@@ -259,7 +260,7 @@ func (c *deleteRecorder) DeleteRange(from, to uint64) error {
 // crash would leave a gap after the snapshot.
 func TestDeleteRangeDeletesWholeLogFromEnd(t *testing.T) {
 	t.Parallel()
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	s.append(t, 101, 101+deleteChunkSize, 1)
 	deletes := &deleteRecorder{Store: s.LogStore.store}
 	s.LogStore.store = deletes

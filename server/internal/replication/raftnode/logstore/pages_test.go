@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/logstore/wal"
@@ -24,7 +25,7 @@ import (
 func TestPageBitFlipsAreDetectedAtStartupOrHarmless(t *testing.T) {
 	t.Parallel()
 	const entries, snapshot = 100, 60
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	j := mustOpenSmall(t, dir)
 	s := testStores{LogStore: newTestLogStore(j)}
 	s.append(t, 1, entries, 1)
@@ -65,7 +66,7 @@ func TestPageBitFlipsAreDetectedAtStartupOrHarmless(t *testing.T) {
 // WAL flush or a vote.
 func TestCorruptMetaPageDoesNotRollBackDatabase(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	store := mustOpenSmall(t, dir)
 	s := testStores{LogStore: newTestLogStore(store)}
 	s.append(t, 1, 10, 1)
@@ -102,7 +103,7 @@ func TestCorruptMetaPageDoesNotRollBackDatabase(t *testing.T) {
 // HF-10.1: a small bucket, such as that of the term and vote, has its page inside a value of the root page.
 func TestInlineBucketBitFlipsAreDetected(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	database, err := OpenDatabase(dir, false)
 	if err != nil {
 		t.Fatal(err)
@@ -135,7 +136,7 @@ func TestInlineBucketBitFlipsAreDetected(t *testing.T) {
 // A torn write can zero a child pointer. bbolt would follow it, like any cycle, until memory runs out.
 func TestReadOnlyOpenRejectsCycles(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	store := mustOpenSmall(t, dir)
 	s := testStores{LogStore: newTestLogStore(store)}
 	s.append(t, 1, 100, 1)
@@ -217,7 +218,7 @@ func verifyAndCompact(dir string, snapshot, cut uint64) (started bool, err error
 
 func TestCheckPagesAcceptsValidDatabases(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	next := uint64(1)
 	for _, step := range []struct {
 		entries, size int

@@ -5,13 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/internal/storetest"
 )
 
 // A crash between Raft's two writes must not pair the new term with the old candidate.
 func TestInterruptedVoteKeepsPreviousVote(t *testing.T) {
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	vote := func(term uint64, candidate string) {
 		t.Helper()
 		if err := s.stable.SetUint64([]byte(raftLastVoteTerm), term); err != nil {
@@ -43,7 +44,7 @@ func TestInterruptedVoteKeepsPreviousVote(t *testing.T) {
 }
 
 func TestVoteIsOneWrite(t *testing.T) {
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	var keys []string
 	s.faults.Configure(func(f *storetest.FaultStore) {
 		f.OnSet = func(key []byte) error { keys = append(keys, string(key)); return nil }
@@ -69,7 +70,7 @@ func TestVoteIsOneWrite(t *testing.T) {
 }
 
 func TestNewNodeHasNoTermAndNoVote(t *testing.T) {
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	for _, key := range []string{raftCurrentTerm, raftLastVoteTerm} {
 		if _, err := s.stable.GetUint64([]byte(key)); err == nil || err.Error() != "not found" {
 			t.Errorf("%s: %v", key, err)
@@ -100,7 +101,7 @@ func TestDecodeHardStateDetectsCorruption(t *testing.T) {
 }
 
 func TestStableStoreRejectsUnknownKeys(t *testing.T) {
-	s := openStores(t, t.TempDir())
+	s := openStores(t, memdir.New(t))
 	if s.stable.Set([]byte("x"), nil) == nil || s.stable.SetUint64([]byte("x"), 1) == nil {
 		t.Error("unknown key was accepted")
 	}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -36,7 +37,7 @@ func inGroup(t *testing.T, size int, test func(*group)) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &group{t: t}
 		for range size {
-			dir, err := datadir.Open(t.TempDir())
+			dir, err := datadir.Open(memdir.New(t))
 			if err != nil {
 				t.Fatal(err)
 			}

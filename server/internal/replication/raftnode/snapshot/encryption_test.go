@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
@@ -21,7 +22,7 @@ var secretState = bytes.Repeat([]byte("payroll/2027 "), 20_000)
 // startSnapshot returns a new store and an unfinished snapshot of secretState.
 func startSnapshot(t *testing.T, cipher encryption.Cipher) (*Store, raft.SnapshotSink) {
 	t.Helper()
-	s := openTestSnapshots(t, t.TempDir(), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), nil))
+	s := openTestSnapshots(t, memdir.New(t), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), nil))
 	s.cipher = cipher
 	sink, err := s.Create(1, 7, 3, raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Nonvoter, ID: "n1", Address: "a:1"}}}, 1, nil)
 	if err == nil {

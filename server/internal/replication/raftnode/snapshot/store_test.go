@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/fsutil"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -21,7 +22,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestWriteErrorRemovesSnapshotAndStopsNode(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	var fatal error
 	locked, err := datadir.Open(dir)
 	if err != nil {
@@ -55,7 +56,7 @@ func TestWriteErrorRemovesSnapshotAndStopsNode(t *testing.T) {
 
 // The test observes the periodic sync by moving the file away, which makes the sync fail.
 func TestWriteSyncsPeriodically(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	s := openTestSnapshots(t, dir, datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(error) {}))
 	sink, err := s.Create(1, 1, 1, raft.Configuration{}, 1, nil)
 	if err != nil {
@@ -97,15 +98,15 @@ func TestPruneShrinksOnlyUnusedSnapshots(t *testing.T) {
 			return err
 		}},
 		"has a hard link": {left: size, use: func(t *testing.T, _ *Store, _, path string) error {
-			return os.Link(path, filepath.Join(t.TempDir(), "backup"))
+			return os.Link(path, filepath.Join(memdir.New(t), "backup"))
 		}},
 		"is a symbolic link": {left: size, use: func(t *testing.T, _ *Store, _, path string) error {
-			backup := filepath.Join(t.TempDir(), "backup")
+			backup := filepath.Join(memdir.New(t), "backup")
 			return errors.Join(os.Rename(path, backup), os.Symlink(backup, path))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := openTestSnapshots(t, t.TempDir(), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) }))
+			s := openTestSnapshots(t, memdir.New(t), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) }))
 			id := writeSnapshot(t, s, 1, make([]byte, size))
 			path := filepath.Join(s.dir, id, StateFile)
 			f, err := os.Open(path)
@@ -161,7 +162,7 @@ func openTestSnapshots(t *testing.T, dir string, stop *datadir.FailStop) *Store 
 // Raft can list snapshots for a follower while another is being published or pruned.
 func TestListIsSafeDuringClose(t *testing.T) {
 	stop := datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) })
-	s := openTestSnapshots(t, t.TempDir(), stop)
+	s := openTestSnapshots(t, memdir.New(t), stop)
 	const snapshots = 30
 	done := make(chan struct{})
 	go func() {
@@ -198,7 +199,7 @@ func TestListIsSafeDuringClose(t *testing.T) {
 
 // Raft skips a snapshot whose metadata it cannot read, for example when out of file descriptors.
 func TestListDoesNotFallBackToOlderSnapshot(t *testing.T) {
-	s := openTestSnapshots(t, t.TempDir(), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) }))
+	s := openTestSnapshots(t, memdir.New(t), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) }))
 	var newest string
 	for i := range uint64(2) {
 		sink, err := s.Create(1, i+1, 1, raft.Configuration{}, 1, nil)
@@ -220,7 +221,7 @@ func TestListDoesNotFallBackToOlderSnapshot(t *testing.T) {
 
 // Raft names snapshots by term, index and millisecond, and a collision would stop the node.
 func TestSnapshotsAtSameIndexGetDistinctIDs(t *testing.T) {
-	s := openTestSnapshots(t, t.TempDir(), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) }))
+	s := openTestSnapshots(t, memdir.New(t), datadir.NewFailStop(nil, slog.New(slog.DiscardHandler), func(err error) { t.Errorf("fatal: %v", err) }))
 	ids := map[string]bool{}
 	for range 20 {
 		sink, err := s.Create(1, 7, 1, raft.Configuration{}, 1, nil)

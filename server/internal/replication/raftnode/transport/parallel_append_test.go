@@ -3,6 +3,7 @@ package transport
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -58,31 +59,33 @@ func TestQueueCommitNotifiesCaughtUpFollowerOnce(t *testing.T) {
 // A leader can be deposed after nextRequest has checked its leadership. The commit index that it
 // then reads may belong to the new leader, so the request must not be sent.
 func TestSenderRechecksLeadershipAfterReadingCommitIndex(t *testing.T) {
-	for _, depose := range []bool{false, true} {
-		a, _ := newTestTransport(t, "a")
-		b, port := newTestTransport(t, "b")
-		deposed := false
-		a.node = fakeNode{
-			leads:         func(uint64, raft.ServerID, raft.ServerAddress) bool { return !deposed },
-			onCommitIndex: func() { deposed = depose },
-		}
-		var received atomic.Bool
-		b.Go(func() {
-			select {
-			case rpc := <-b.NetworkTransport.Consumer():
-				received.Store(true)
-				rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
-			case <-b.closed:
+	synctest.Test(t, func(t *testing.T) {
+		for _, depose := range []bool{false, true} {
+			a, _ := newTestTransport(t, "a")
+			b, port := newTestTransport(t, "b")
+			deposed := false
+			a.node = fakeNode{
+				leads:         func(uint64, raft.ServerID, raft.ServerAddress) bool { return !deposed },
+				onCommitIndex: func() { deposed = depose },
 			}
-		})
-		p := a.Progress("b")
-		p.endRequest(appendRequest(3, 10), true)
-		if !p.queueEntries(raft.ServerAddress(port.Addr()), Position{10, 3}, appendRequest(3, 11).Entries) {
-			t.Fatal("entry was not queued")
+			var received atomic.Bool
+			b.Go(func() {
+				select {
+				case rpc := <-b.NetworkTransport.Consumer():
+					received.Store(true)
+					rpc.Respond(&raft.AppendEntriesResponse{Term: 3, Success: true}, nil)
+				case <-b.closed:
+				}
+			})
+			p := a.Progress("b")
+			p.endRequest(appendRequest(3, 10), true)
+			if !p.queueEntries(raft.ServerAddress(port.Addr()), Position{10, 3}, appendRequest(3, 11).Entries) {
+				t.Fatal("entry was not queued")
+			}
+			a.runSender(p)
+			if received.Load() == depose {
+				t.Errorf("deposed = %v, request sent = %v", depose, received.Load())
+			}
 		}
-		a.runSender(p)
-		if received.Load() == depose {
-			t.Errorf("deposed = %v, request sent = %v", depose, received.Load())
-		}
-	}
+	})
 }

@@ -19,6 +19,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.uber.org/goleak"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
 
@@ -65,18 +66,6 @@ func (i diskImage) open(dir string) (*WAL, error) {
 		return nil, err
 	}
 	return s.(*WAL), nil
-}
-
-// memoryDir returns a temporary directory, on tmpfs if possible. Crashes are simulated with images,
-// so real syncs would only cost time.
-func memoryDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("/dev/shm", "")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }
 
 // tornWrite simulates an interrupted write: each sector has either its old or its new content.
@@ -204,7 +193,7 @@ func (w *crashTest) deleteRange(from, to uint64) {
 func TestWALRecoversFromCrashAtAnyPoint(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	w := &crashTest{t: t, rng: rand.New(rand.NewPCG(seed, 0)), dir: memoryDir(t), recoveryDir: memoryDir(t),
+	w := &crashTest{t: t, rng: rand.New(rand.NewPCG(seed, 0)), dir: memdir.New(t), recoveryDir: memdir.New(t),
 		want: map[uint64]string{}, term: 1}
 	s, err := openSmall(w.dir, ignoreReport)
 	if err != nil {
@@ -235,7 +224,7 @@ func TestWALRecoversFromCrashAtAnyPoint(t *testing.T) {
 
 // The last block is exempt, because corruption there looks like a torn write.
 func TestReplayDetectsCorruption(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	s, err := openSmall(dir, ignoreReport)
 	if err != nil {
 		t.Fatal(err)
@@ -276,7 +265,7 @@ func TestReplayDetectsCorruption(t *testing.T) {
 
 // HF-10.11: the last block cannot prevent a start, because a power cut can tear it.
 func TestReplayReportsDamageToTheLastBlock(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	s := mustOpenSmall(t, dir, ignoreReport)
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("entry")}); err != nil {
 		t.Fatal(err)
@@ -327,7 +316,7 @@ func TestZeroTimestampFlushesInAnyTimeZone(t *testing.T) {
 	defer func() { time.Local = here }()
 	for _, offset := range []int{0, 3600, -75} {
 		time.Local = time.FixedZone("mean time", offset)
-		dir := t.TempDir()
+		dir := memdir.New(t)
 		writeEntries(t, dir, "n-1", 1)
 		s := mustOpenSmall(t, dir, ignoreReport)
 		if err := errors.Join(s.Sync(), s.Close()); err != nil {
@@ -339,7 +328,7 @@ func TestZeroTimestampFlushesInAnyTimeZone(t *testing.T) {
 // A database that reverts to before a truncation has entries that conflict with the WAL's.
 func TestOpenDetectsRolledBackTruncation(t *testing.T) {
 	for _, last := range []uint64{8, 12} { // the log gets shorter or longer
-		dir := t.TempDir()
+		dir := memdir.New(t)
 		writeEntries(t, dir, "n-1", 10)
 		s := mustOpenSmall(t, dir, ignoreReport)
 		err := s.Sync()
@@ -359,7 +348,7 @@ func TestOpenDetectsRolledBackTruncation(t *testing.T) {
 
 // An operator who restored the wrong file must be able to put the right one back.
 func TestOpenRejectsOtherNodesFilesWithoutWriting(t *testing.T) {
-	dir, other := t.TempDir(), t.TempDir()
+	dir, other := memdir.New(t), memdir.New(t)
 	writeEntries(t, dir, "n-1", 5)
 	writeEntries(t, other, "n-2", 5)
 	swap := func(file string) {
@@ -395,7 +384,7 @@ func (brokenStore) StoreLogs([]*raft.Log) error { return syscall.EIO }
 // No caller waits for a flush, so its error would otherwise go unnoticed until the next rotation.
 func TestFlushErrorIsReportedImmediately(t *testing.T) {
 	reported := make(chan error, 1)
-	s := mustOpenSmall(t, t.TempDir(), func(err error) error { reported <- err; return err })
+	s := mustOpenSmall(t, memdir.New(t), func(err error) error { reported <- err; return err })
 	if err := s.StoreLog(&raft.Log{Index: 1, Term: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -429,17 +418,17 @@ func (s *interleavingStore) LastIndex() (uint64, error) {
 
 // Raft's snapshot goroutine can compact the log while the main loop truncates it.
 func TestConcurrentPrefixAndSuffixDelete(t *testing.T) {
-	dir := t.TempDir()
+	dir := memdir.New(t)
 	writeEntries(t, dir, "n-1", 20)
 	s := mustOpenSmall(t, dir, ignoreReport)
 	prefixDeleted := make(chan error, 1)
 	s.Store = &interleavingStore{Store: s.Store, interleave: func() {
-		go func() { prefixDeleted <- s.DeleteRange(1, 10) }()
-		select {
-		case err := <-prefixDeleted: // the deletes were not serialized
-			prefixDeleted <- err
-		case <-time.After(100 * time.Millisecond):
+		if s.deleteMu.TryLock() { // nothing makes the other delete wait
+			s.deleteMu.Unlock()
+			prefixDeleted <- s.DeleteRange(1, 10)
+			return
 		}
+		go func() { prefixDeleted <- s.DeleteRange(1, 10) }()
 	}}
 	err := s.DeleteRange(11, 20)
 	if err := errors.Join(err, <-prefixDeleted, s.StoreLog(&raft.Log{Index: 11, Term: 2}), s.Close()); err != nil {
