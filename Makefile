@@ -64,9 +64,9 @@ test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java
 
 .PHONY: lint
 lint: ## Run all linters, and check documents, generated files and API compatibility.
-	@+$(call run-steps,1,go-lint operator-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses mutants-check tools-test bench-check generate-check)
+	@+$(call run-steps,1,go-lint operator-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses realtime-check mutants-check tools-test bench-check generate-check)
 
-E2E_STEPS := chaos-quick server-e2e python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java \
+E2E_STEPS := chaos-quick server-e2e realtime-e2e python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java \
              integrations-python adapters-test operator-e2e install-e2e earlier-drivers
 # Otherwise make would start the longest steps last, because they wait for these builds.
 $(E2E_STEPS:%=step-%): | build chaos-build earlier-build

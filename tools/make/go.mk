@@ -13,9 +13,25 @@ SEPARATE_PACKAGES := server/test/(deploy/|install|overload)
 ADAPTERS    := sdk-go/gocronlock sdk-go/k8slock
 ADAPTER_ENV := GOWORK=off GOFLAGS="$$GOFLAGS '-gcflags=k8s.io/...=-N -l -dwarf=false'"
 
+SERVER_TEST_PACKAGES := $$(go list -find ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)|$(SEPARATE_PACKAGES)')
+GO_TEST_PACKAGES     := $$(go list -find ./sdk-go/... ./sdk-go/integration/... ./examples/... ./conformance/...)
+
+# `make test` skips the tests in this list, and `make e2e` runs them.
+REALTIME_LIST  := tools/make/realtime-tests.txt
+REALTIME_TESTS := "^($$(awk '/^[a-z]/ { print $$2 }' $(REALTIME_LIST) | paste -sd '|' -))\$$"
+
 .PHONY: server-test
 server-test:
-	$(GO_TEST) $$(go list ./proto/... ./server/... ./server/test/... | grep -Ev '$(E2E_PACKAGES)|$(SEPARATE_PACKAGES)')
+	$(GO_TEST) -skip $(REALTIME_TESTS) $(SERVER_TEST_PACKAGES)
+
+.PHONY: realtime-e2e
+realtime-e2e: build
+	$(GO_TEST) -count=1 -run $(REALTIME_TESTS) $$(awk '/^[a-z]/ { print "./" $$1 }' $(REALTIME_LIST) | uniq)
+
+# realtime-why prints how each test reaches real time.
+.PHONY: realtime-check realtime-update realtime-why
+realtime-check realtime-update realtime-why: realtime-%:
+	@$(PROJECT_TOOL) ./realtime $(filter-out -check,-$*) $(ROOT) $(SERVER_TEST_PACKAGES) $(GO_TEST_PACKAGES)
 
 # Results are not cached, because Go does not know that they depend on the server binary.
 .PHONY: server-e2e floods-e2e
@@ -42,8 +58,8 @@ tools/emulators/node_modules/ready: tools/emulators/package-lock.json
 	@touch $@
 
 .PHONY: go-test
-go-test: build
-	$(GO_TEST) ./sdk-go/... ./sdk-go/integration/... ./examples/... ./conformance/...
+go-test:
+	$(GO_TEST) -skip $(REALTIME_TESTS) $(GO_TEST_PACKAGES)
 
 # The tests mostly wait for grants to expire.
 .PHONY: adapters-test

@@ -11,7 +11,7 @@ run-steps = rm -f $(2:%=.cache/logs/%.*); \
 step-%:
 	+@tools/make/step.sh run $* $(MAKE) $(^:%=-o %) $*
 
-step-server-test step-server-e2e step-floods-e2e step-go-test step-openapi-test step-adapters-test step-operator-e2e: build
+step-server-e2e step-realtime-e2e step-floods-e2e step-openapi-test step-adapters-test step-operator-e2e: build
 step-server-e2e step-earlier-drivers: earlier-build
 step-chaos-quick: build chaos-build
 step-python-test step-python-e2e: build python-setup

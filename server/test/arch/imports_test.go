@@ -48,6 +48,7 @@ var layers = []string{
 	"internal/parallel",
 	"internal/fsutil",
 	"internal/failpoint",
+	"internal/hang",
 	"internal/poll",
 }
 

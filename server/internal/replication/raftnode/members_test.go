@@ -96,7 +96,7 @@ func (m *testNode) expectRemoved() {
 	}
 }
 
-func TestRemoveLeader(t *testing.T) {
+func TestLeaderCanBeRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := startCluster(t, nil)
 		ctx, cancel := members[0].timeoutContext(testTimeout)

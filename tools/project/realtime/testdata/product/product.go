@@ -1,0 +1,5 @@
+package product
+
+import "time"
+
+func Pause() { time.Sleep(time.Second) }

@@ -1,0 +1,8 @@
+package hang
+
+import (
+	"testing"
+	"time"
+)
+
+func Until(*testing.T) { time.Sleep(time.Second) }
