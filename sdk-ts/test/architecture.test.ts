@@ -74,6 +74,20 @@ test("only the timers module reads the real clock or starts a real timer", () =>
   }
 });
 
+test("outside test/e2e, no test uses real time, processes or threads, or a real server on the virtual clock", () => {
+  const dir = path.join(PACKAGE, "test");
+  const REAL = /(?<![."])\bset(Timeout|Interval)\b|\b(AbortSignal\.timeout|performance\.now)\(|node:(child_process|worker_threads)/;
+  const names = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((name) => /^(?!e2e|runtimes).*\.test\.ts$/.test(name));
+  assert.ok(names.includes("api/core.test.ts"));
+  for (const name of names) {
+    const code = readFileSync(path.join(dir, name), "utf8");
+    assert.equal(REAL.exec(code)?.[0], undefined, name);
+    if (!/Server\.start\(/.test(code)) continue;
+    assert.doesNotMatch(code, /support\/(virtual_time|fake_client|client_fixture|session_fixture)/, name);
+    assert.doesNotMatch(code, /createClient\(\{ endpoints: server/, `${name} must use connectTo`);
+  }
+});
+
 test("the web entry point loads no Node module", () => {
   const loaded = reachableFrom(["web.ts", "web_locks.ts"], "runtime");
   assert.ok(loaded.has("transport/transport.ts"));

@@ -10,9 +10,8 @@ import {
 } from "@opentelemetry/sdk-metrics";
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 
-import { createClient } from "../src/index.js";
 import { openTelemetry } from "../src/otel.js";
-import { eventually, Server, uniqueName } from "./support/server.js";
+import { connectTo, eventually, HANG_MS, Server, uniqueName } from "./support/server.js";
 
 let server: Server;
 before(async () => (server = await Server.start()));
@@ -24,12 +23,12 @@ test("acquires, losses and releases produce spans and metrics", async () => {
     spanProcessors: [new SimpleSpanProcessor({ exporter: spans })],
   });
   const metrics = new InMemoryMetricExporter(AggregationTemporality.CUMULATIVE);
-  const reader = new PeriodicExportingMetricReader({ exporter: metrics });
+  const reader = new PeriodicExportingMetricReader({ exporter: metrics, exportIntervalMillis: 3_600_000, exportTimeoutMillis: HANG_MS });
   const meterProvider = new MeterProvider({ readers: [reader] });
   const telemetry = openTelemetry({ tracerProvider, meterProvider });
   const n = uniqueName();
   {
-    await using client = createClient({ endpoints: server.url, telemetry });
+    await using client = connectTo(server, { telemetry });
     const h = await client.lock(n).shared().acquire();
     assert.equal(await client.lock(n).tryAcquire(), undefined);
     await client.admin.revokeGrant(h.ref);
@@ -66,6 +65,6 @@ test("acquires, losses and releases produce spans and metrics", async () => {
 });
 
 test("openTelemetry works without registered providers", async () => {
-  await using client = createClient({ endpoints: server.url, telemetry: openTelemetry() });
+  await using client = connectTo(server, { telemetry: openTelemetry() });
   await client.lock(uniqueName()).using((h) => h.check());
 });

@@ -1,6 +1,6 @@
 /** Checks the test vectors that all SDKs share. See also breaker.test.ts and names.test.ts. */
 import assert from "node:assert/strict";
-import { after, before, describe, test } from "node:test";
+import { describe, test } from "node:test";
 
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -14,11 +14,8 @@ import { classify } from "../src/transport/breaker.js";
 import { callError } from "../src/transport/call_error.js";
 import { parseEndpoint } from "../src/transport/endpoint.js";
 import { retryDelay } from "../src/transport/retry.js";
-import { Server } from "./support/server.js";
-import { closeFixtures, granted, SessionFixture } from "./support/session_fixture.js";
+import { granted, SessionFixture } from "./support/session_fixture.js";
 import { readVectors } from "./support/vectors.js";
-
-after(closeFixtures);
 
 /** Asserts that 2,000 samples stay within [min, max] and come within 5% of both bounds. */
 function assertFillsRange(sample: () => number, min: number, max: number): void {
@@ -143,50 +140,6 @@ describe("HF-11.10: error classification", () => {
     assert.deepEqual([...SERVER_REASONS].sort(), schemaReasons.sort());
     const covered = new Set(cases.flatMap((c) => c.reason ?? []));
     assert.deepEqual([...covered].sort(), schemaReasons);
-  });
-});
-
-interface NameCase {
-  text: string;
-  repeat?: number;
-  tail?: string;
-  valid: boolean;
-}
-
-describe("HF-1.1, HF-1.2: name validation by the server", () => {
-  const { names, namespaces } = readVectors("names.json") as { names: NameCase[]; namespaces: NameCase[] };
-  const expand = (c: NameCase): string => c.text.repeat(c.repeat ?? 1) + (c.tail ?? "");
-  let server: Server;
-  before(async () => void (server = await Server.start()));
-  after(() => server.stop());
-
-  /** Returns the granted name, or the error reason if the acquire fails. */
-  async function acquire(namespace: string, name: string): Promise<string> {
-    const client = createClient({ endpoints: server.url, namespace });
-    try {
-      const { claims } = await client.lock(name).acquire();
-      return claims[0]!.name;
-    } catch (e) {
-      if (e instanceof HoldfastError) return e.reason;
-      throw e;
-    } finally {
-      await client.close({ release: true });
-    }
-  }
-
-  test("locks", async () => {
-    for (const c of names) {
-      const name = expand(c);
-      assert.equal(await acquire("", name), c.valid ? name : "INVALID_NAME", JSON.stringify(c));
-    }
-  });
-
-  test("namespaces", async () => {
-    for (const c of namespaces) {
-      const result = await acquire(expand(c), "a");
-      if (c.valid) assert.equal(result, "a", JSON.stringify(c));
-      else assert.match(result, /^INVALID_/, JSON.stringify(c));
-    }
   });
 });
 

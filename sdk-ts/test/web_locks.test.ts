@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { type Client, createClient, escapeSegment, HoldfastError } from "../src/index.js";
+import { type Client, escapeSegment, HoldfastError } from "../src/index.js";
 import { LockManager } from "../src/web_locks.js";
-import { Server, uniqueName, waitForWaiters } from "./support/server.js";
+import { connectTo, Server, uniqueName, waitForWaiters } from "./support/server.js";
 import { CASES, hold } from "./support/web_locks_cases.js";
 
 let server: Server;
@@ -13,7 +13,7 @@ let locks: LockManager;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
+  client = connectTo(server);
   locks = new LockManager(client);
 });
 
@@ -27,7 +27,7 @@ for (const [title, scenario] of Object.entries(CASES)) {
 }
 
 test("clients exclude each other if they use the same prefix", async () => {
-  await using other = createClient({ endpoints: server.url });
+  await using other = connectTo(server);
   await locks.request("shared", async () => {
     assert.equal(await new LockManager(other).request("shared", { ifAvailable: true }, Boolean), false);
     assert.ok(await new LockManager(other, { prefix: "a/b" }).request("shared", { ifAvailable: true }, Boolean));
@@ -58,7 +58,7 @@ test("a request stays behind an earlier one that is slow to reach the server", a
 });
 
 test("a loss rejects the request while its callback is still running", async () => {
-  const other = createClient({ endpoints: server.url });
+  const other = connectTo(server);
   const { done } = await hold(new LockManager(other), "lost");
   await other.close({ release: true });
   await assert.rejects(done, (e: Error) => e.name === "AbortError" && HoldfastError.is(e.cause, "LOST"));

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
 import { defer as nextTurn } from "../platform/exit.js";
-import { real } from "../platform/timers.js";
+import { real, type Timer } from "../platform/timers.js";
 
 /** The wall clock at time 0. */
 export const WALL_ORIGIN_MS = Date.UTC(2000, 0, 1);
@@ -35,7 +35,7 @@ function seededRandom(): () => number {
   return () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff;
 }
 
-/** Time that moves only in `advance`. As in Node, a callback runs in the async context that scheduled it. */
+/** Time that moves only on request. As in Node, a callback runs in the async context that scheduled it. */
 export class VirtualTime {
   nowUs = 0;
   /** In the order in which they were started, which breaks ties. */
@@ -52,7 +52,10 @@ export class VirtualTime {
   /** Replaces the timers, clocks and jitter of all clients in the process. Returns a function that restores them. */
   install(): () => void {
     const [timers, { random }] = [{ ...real }, Math];
-    const clear = (timer: VirtualTimer): void => void this.#timers.delete(timer);
+    const clear = (timer: VirtualTimer | Timer | undefined): void => {
+      if (timer instanceof VirtualTimer) this.#timers.delete(timer);
+      else clearTimeout(timer); // it was started earlier
+    };
     Object.assign(real, {
       setTimeout: (fn: () => void, ms: number) => this.#start(fn, ms, false),
       setInterval: (fn: () => void, ms: number) => this.#start(fn, ms, true),
@@ -106,6 +109,11 @@ export class VirtualTime {
       if (!this.#runNext()) return;
     }
     throw new Error(`still busy after ${MAX_TURNS} turns of the event loop at ${this.now()} ms`);
+  }
+
+  /** Moves the clock to the next timer, if there is one. The next `settle` fires it. */
+  skipToNextTimer(): void {
+    this.nowUs = this.#earliest()?.dueUs ?? this.nowUs;
   }
 
   /** Moves the clock by `ms` and fires timers in order. Stops early once everything has settled and `done` is true. */

@@ -1,15 +1,10 @@
 /** Basic client behaviour against a real server. */
 import assert from "node:assert/strict";
-import * as http from "node:http";
-import * as http2 from "node:http2";
-import * as net from "node:net";
-import { pipeline } from "node:stream";
 import { after, before, describe, test } from "node:test";
 import { format, inspect } from "node:util";
 
-import { type Client, createClient, HoldfastError, LostError } from "../../src/index.js";
-import * as web from "../../src/web.js";
-import { Server, uniqueName, waitForWaiters } from "../support/server.js";
+import { type Client, HoldfastError, LostError } from "../../src/index.js";
+import { connectTo, HANG_MS, PATIENT, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -17,8 +12,8 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
-  other = createClient({ endpoints: server.url });
+  client = connectTo(server);
+  other = connectTo(server);
 });
 
 after(async () => {
@@ -44,7 +39,7 @@ describe("acquire and release", () => {
     assert.equal(h.grantId, h.token);
     assert.equal(h.name, n);
     assert.ok(h.held);
-    assert.ok(h.remainingMs > 20_000 && h.remainingMs < 30_000);
+    assert.ok(h.remainingMs > 0 && h.remainingMs < PATIENT.ttlMs);
     h.check();
     const info = await other.getLock(n);
     assert.equal(info.holders[0]?.grant.token, h.token);
@@ -94,35 +89,15 @@ describe("acquire and release", () => {
 });
 
 describe("waiting", () => {
-  test("waiters are granted the lock with increasing tokens", async () => {
-    const n = uniqueName();
-    const first = await client.lock(n).acquire();
-    const tokens: bigint[] = [];
-    const waits: Promise<void>[] = [];
-    for (let i = 0; i < 5; i++) {
-      waits.push(other.lock(n).using((h) => void tokens.push(h.token)));
-      await waitForWaiters(client, n, i + 1);
-    }
-    await first.release();
-    await Promise.all(waits);
-    assert.deepEqual(
-      tokens,
-      [...tokens].sort((a, b) => (a < b ? -1 : 1)),
-    );
-    assert.equal(new Set(tokens).size, 5);
-  });
-
   test("a wait that reaches its limit reports its blockers", async () => {
     const n = uniqueName();
     await using h = await client.lock(n).acquire();
-    const startedAt = performance.now();
-    await assert.rejects(other.lock(n).acquire({ waitMs: 300 }), (e) => {
+    await assert.rejects(other.lock(n).acquire({ waitMs: 1 }), (e) => {
       assert.ok(HoldfastError.is(e, "WAIT_LIMIT_REACHED"));
       assert.equal(e.blockers[0]?.grantId, h.grantId);
       assert.match(e.message, /is held by session \d+ \(exclusive\)/);
       return true;
     });
-    assert.ok(performance.now() - startedAt >= 300);
   });
 
   test("aborting the signal cancels the wait and removes it from the queue", async () => {
@@ -140,34 +115,6 @@ describe("waiting", () => {
     await waitForWaiters(client, n, 0);
     await assert.rejects(other.lock(n).acquire({ signal: controller.signal }), hasReason("CANCELLED"));
     assert.ok(h.held);
-  });
-
-  test("a grant that races with a cancellation is released", async () => {
-    const n = uniqueName();
-    for (let i = 0; i < 20; i++) {
-      const controller = new AbortController();
-      const wait = other.lock(n).acquire({ signal: controller.signal });
-      setTimeout(() => controller.abort(), i / 4);
-      await wait.then(
-        (h) => h.release(),
-        (e: unknown) => assert.ok(HoldfastError.is(e, "CANCELLED")),
-      );
-    }
-    await using h = await client.lock(n).acquire({ waitMs: 10_000 });
-    assert.ok(h.held);
-  });
-
-  test("a waiter with higher priority is served first", async () => {
-    const n = uniqueName();
-    const first = await client.lock(n).acquire();
-    const order: string[] = [];
-    const low = other.lock(n).using(() => void order.push("low"));
-    await waitForWaiters(client, n, 1);
-    const high = other.lock(n).using({ priority: 5 }, () => void order.push("high"));
-    await waitForWaiters(client, n, 2);
-    await first.release();
-    await Promise.all([low, high]);
-    assert.deepEqual(order, ["high", "low"]);
   });
 });
 
@@ -187,26 +134,6 @@ describe("modes", () => {
     assert.ok(c !== undefined);
     await b.release();
   });
-
-  test("drop releases one name of a lockAll and keeps the other", async () => {
-    const [n, m] = [uniqueName(), uniqueName()];
-    const h = await client.lockAll([n, client.lock(m).shared()]).acquire();
-    assert.deepEqual(h.claims.map((c) => c.mode).sort(), ["exclusive", "shared"]);
-    assert.equal(await other.lock(n).tryAcquire(), undefined);
-    await h.drop(n);
-    await using free = await other.lock(n).tryAcquire();
-    assert.ok(free !== undefined);
-    assert.equal(await other.lock(m).tryAcquire(), undefined);
-    await h.release();
-  });
-
-  test("a lock covers its descendants", async () => {
-    const n = uniqueName();
-    await using h = await client.lock(n).acquire();
-    assert.equal(await other.lock(`${n}/below`).tryAcquire(), undefined);
-    await using sibling = await other.lock(`${n}x`).tryAcquire();
-    assert.ok(sibling !== undefined && h.held);
-  });
 });
 
 describe("conversions", () => {
@@ -217,7 +144,7 @@ describe("conversions", () => {
     const controller = new AbortController();
     const first = h.upgrade({ signal: controller.signal });
     await waitForWaiters(client, n, 1);
-    const second = h.upgrade({ waitMs: 20_000 });
+    const second = h.upgrade({ waitMs: HANG_MS });
     controller.abort();
     await assert.rejects(first, (e) => HoldfastError.is(e, "CANCELLED"));
     await waitForWaiters(client, n, 1);
@@ -225,15 +152,6 @@ describe("conversions", () => {
     await second;
     assert.equal(h.claims[0]?.mode, "exclusive");
     await h.release();
-  });
-
-  test("an upgrade that reaches its wait limit keeps the old mode", async () => {
-    const n = uniqueName();
-    await using h = await client.lock(n).shared().acquire();
-    await using reader = await other.lock(n).shared().acquire();
-    await assert.rejects(h.upgrade({ waitMs: 100 }), (e) => HoldfastError.is(e, "WAIT_LIMIT_REACHED"));
-    assert.ok(h.held && reader.held);
-    assert.equal(h.claims[0]?.mode, "shared");
   });
 });
 
@@ -266,56 +184,17 @@ describe("owners", () => {
   });
 });
 
-// These tests mostly sleep, so they run concurrently.
-describe("leases", { concurrency: true }, () => {
-  test("an expired lease is reported as lost", async () => {
-    const n = uniqueName();
-    const h = await client.lock(n).acquire({ leaseMs: 300 });
-    const { signal } = h;
-    const lost = new Promise<string>((resolve) => {
-      h.addEventListener("lost", (e) => resolve(e.reason));
-    });
-    assert.equal(await lost, "expired");
-    assert.ok(signal.aborted && signal.reason instanceof LostError);
-    assert.throws(() => h.check(), LostError);
-    assert.equal(h.remainingMs, 0);
-    await h.release();
-    await using next = await other.lock(n).acquire({ waitMs: 10_000 });
-    assert.ok(next.token > h.token);
+test("a revocation delivers the operator's reason", async () => {
+  const h = await client.lock(uniqueName()).acquire();
+  const lost = new Promise<LostError>((resolve) => {
+    h.addEventListener("lost", (e) => resolve(e.error));
   });
-
-  test("renew extends a lease", async () => {
-    const h = await client.lock(uniqueName()).acquire({ leaseMs: 2000 });
-    const end = performance.now() + 4000;
-    while (performance.now() < end) {
-      await h.renew();
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
-    h.check();
-    await h.release();
-  });
-
-  test("a revocation delivers the operator's reason", async () => {
-    const h = await client.lock(uniqueName()).acquire();
-    const lost = new Promise<LostError>((resolve) => {
-      h.addEventListener("lost", (e) => resolve(e.error));
-    });
-    await other.admin.revokeGrant(h.ref, "maintenance");
-    const e = await lost;
-    assert.equal(e.lostReason, "revoked");
-    assert.equal(e.detail, "maintenance");
-    assert.equal(h.lost, e);
-    await h.release();
-  });
-
-  test("the session is renewed automatically beyond its TTL", async () => {
-    await using shortTtlClient = createClient({ endpoints: server.url, ttlMs: 2000 });
-    const h = await shortTtlClient.lock(uniqueName()).acquire();
-    await new Promise((resolve) => setTimeout(resolve, 7000));
-    h.check();
-    assert.equal((await client.getLock(h.name)).holders[0]?.grant.token, h.token);
-    await h.release();
-  });
+  await other.admin.revokeGrant(h.ref, "maintenance");
+  const e = await lost;
+  assert.equal(e.lostReason, "revoked");
+  assert.equal(e.detail, "maintenance");
+  assert.equal(h.lost, e);
+  await h.release();
 });
 
 describe("errors", () => {
@@ -352,18 +231,8 @@ describe("errors", () => {
     for (const r of results) if (r.status === "fulfilled") await r.value.release();
   });
 
-  test("calls to an unreachable server fail with UNAVAILABLE", async () => {
-    await using unreachable = createClient({ endpoints: "127.0.0.1:9", callTimeoutMs: 500 });
-    await assert.rejects(unreachable.lock("x").acquire(), (e) => {
-      assert.ok(HoldfastError.is(e, "UNAVAILABLE", "CIRCUIT_OPEN") && e.unavailable);
-      assert.ok(e.cause !== undefined);
-      return true;
-    });
-    await assert.rejects(unreachable.getLock("x"), hasReason("UNAVAILABLE"));
-  });
-
   test("close with the release option releases locks and fails pending and later acquires", async () => {
-    const closed = createClient({ endpoints: server.url });
+    const closed = connectTo(server);
     const n = uniqueName();
     const h = await closed.lock(n).acquire();
     const wait = closed.lock(n).acquire();
@@ -378,88 +247,10 @@ describe("errors", () => {
     await using next = await client.lock(n).tryAcquire();
     assert.ok(next !== undefined);
   });
-
-  test("an empty list of endpoints is rejected", () => {
-    assert.throws(() => createClient({ endpoints: [] }), hasReason("INVALID_ARGUMENT"));
-  });
-});
-
-test("an idle client has one connection, and batches and reads open their own", async (t) => {
-  const prefaces: string[] = []; // the first three bytes of each connection
-  const batchAnswered = Promise.withResolvers<Buffer>();
-  const proxy = net.createServer((from) => {
-    const to = net.connect(Number(new URL(server.url).port), "127.0.0.1");
-    from.once("data", (first) => {
-      const preface = first.toString("latin1", 0, 3);
-      prefaces.push(preface);
-      if (preface === "POS") to.once("data", batchAnswered.resolve);
-    });
-    pipeline(from, to, from, () => undefined);
-  });
-  await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
-  t.after(() => proxy.close());
-  const { port } = proxy.address() as net.AddressInfo;
-  await using proxied = createClient({ endpoints: `127.0.0.1:${port}`, followLeader: false });
-  await proxied.sessionId();
-  assert.deepEqual(prefaces, ["PRI"]); // HTTP/2
-
-  const n = uniqueName();
-  const held = await client.lock(n).acquire();
-  const wait = proxied.lock(n).acquire();
-  await batchAnswered.promise; // a grant that overtook this response would put the release in a second batch
-  await held.release();
-  await (await wait).release(); // the grant arrives as an event on the first connection
-  assert.deepEqual(prefaces, ["PRI", "POS"]);
-
-  await Promise.all(Array.from({ length: 100 }, () => proxied.lock(uniqueName()).using(() => undefined)));
-  const batches = prefaces.slice(1);
-  assert.ok(batches.length <= 2 && batches.every((preface) => preface === "POS"), prefaces.join());
-  await proxied.getLock(n);
-  assert.deepEqual(prefaces.slice(1 + batches.length), ["PRI"]);
-});
-
-test("HF-11.34: both clients send every call through a path prefix", async (t) => {
-  const paths: string[] = [];
-  const forward = (
-    req: http.IncomingMessage | http2.Http2ServerRequest,
-    res: http.ServerResponse | http2.Http2ServerResponse,
-  ): void => {
-    paths.push(req.url!);
-    const headers = { "content-type": req.headers["content-type"]!, "connect-protocol-version": "1" };
-    const upstream = http.request(server.url + req.url!.replace(/^\/a\/b/, ""), { method: "POST", headers }, (reply) => {
-      res.statusCode = reply.statusCode!;
-      res.setHeader("content-type", reply.headers["content-type"]!);
-      pipeline(reply, res, () => undefined);
-    });
-    pipeline(req, upstream, () => undefined);
-  };
-  const backends = [http.createServer(forward), http2.createServer(forward)];
-  const port = (s: net.Server): number => (s.address() as net.AddressInfo).port;
-  const proxy = net.createServer((from) => {
-    from.once("data", (first) => {
-      const to = net.connect(port(backends[Number(first.toString("latin1", 0, 3) === "PRI")]!), "127.0.0.1");
-      to.write(first);
-      pipeline(from, to, from, () => undefined);
-    });
-  });
-  for (const s of [proxy, ...backends]) {
-    await new Promise<void>((resolve) => s.unref().listen(0, "127.0.0.1", resolve));
-    t.after(() => s.close());
-  }
-  for (const create of [createClient, web.createClient]) {
-    const prefixed = create({ endpoints: `127.0.0.1:${port(proxy)}/a/b/`, followLeader: false });
-    await prefixed.lock(uniqueName()).using((h) => prefixed.getLock(h.name));
-    await prefixed.close();
-    const seen = paths.splice(0);
-    assert.deepEqual(seen.filter((path) => !path.startsWith("/a/b/holdfast.v1.")), []);
-    for (const method of ["OpenSession", "Execute", "GetLock", "CloseSession"]) {
-      assert.ok(seen.some((path) => path.endsWith(`/${method}`)), method);
-    }
-  }
 });
 
 test("errors, handles and clients can be logged and serialized, and never show the auth token", async () => {
-  await using secret = createClient({ endpoints: server.url, authToken: "s3cret" });
+  await using secret = connectTo(server, { authToken: "s3cret" });
   await using handle = await secret.lock(uniqueName()).acquire();
   const held = (await secret.lock(handle.name).acquire({ waitMs: 0 }).catch((e: unknown) => e)) as HoldfastError;
   const lost = new LostError("a", 2n ** 60n, "revoked", "");

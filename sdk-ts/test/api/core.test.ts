@@ -13,7 +13,8 @@ import { EventsResponseSchema, SessionEventKind } from "../../src/gen/holdfast/v
 import { EndReason, Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
 import { type Handle, HoldfastError, type Mode, type Reason } from "../../src/index.js";
 import { ClientFixture, type Results } from "../support/client_fixture.js";
-import { granted, queued, settle } from "../support/session_fixture.js";
+import { granted, queued } from "../support/session_fixture.js";
+import { settle, until } from "../support/virtual_time.js";
 
 const hasReason =
   (...reasons: Reason[]) =>
@@ -40,8 +41,7 @@ test("HF-11.2: a session that expires while opening is replaced", async () => {
 });
 
 for (const variant of ["acquire", "convert"]) {
-  test(`${variant} is cancelled if its retry is rejected after a lost response`, async (t) => {
-    t.mock.method(Math, "random", () => 0);
+  test(`${variant} is cancelled if its retry is rejected after a lost response`, async () => {
     const h = await f.client.lock("b").shared().acquire();
     const requested = variant === "acquire" ? "acquire a" : variant;
     f.overrides.set(requested, () => {
@@ -59,7 +59,7 @@ for (const variant of ["acquire", "convert"]) {
     f.overrides.delete(requested);
     f.responseGates.delete(variant);
     respond();
-    await settle(20);
+    await until(() => f.requests.length === 5);
     const rollback = variant === "acquire" ? "release a" : "convert";
     assert.deepEqual(f.requests.slice(1), [requested, requested, "cancel", rollback]);
   });
@@ -319,12 +319,11 @@ test("HF-11.5: reacquiring after a local expiry does not inherit the old lease",
   );
 });
 
-test("a wait is granted by polling when the event stream cannot be opened", { timeout: 10_000 }, async (t) => {
-  t.mock.method(Math, "random", () => 0);
+test("a wait is granted by polling when the event stream cannot be opened", async () => {
   f.streamsFail = true;
   f.overrides.set("acquire a", ["acquire", queued()]);
   const wait = f.acquire("a");
-  while (f.requests.length < 3) await settle();
+  await until(() => f.requests.length >= 3);
   f.overrides.delete("acquire a");
   assert.ok((await wait).held);
 });
@@ -427,8 +426,11 @@ test("HF-11.5: a conversion from S to IX succeeds if it is cancelled during the 
   const cancel = new AbortController();
   const response = (index: bigint, mode: Mode): Results[number] => ["convert", granted(1n, { index, mode })];
   f.overrides.set("convert", response(11n, "shared-intention-exclusive"));
+  const upgraded = Promise.withResolvers<undefined>();
+  f.responseGates.set("convert", upgraded.promise);
   const conversion = h.convert("a", "intention-exclusive", { signal: cancel.signal });
-  while (!f.requests.includes("convert")) await settle(1);
+  await settle();
+  upgraded.resolve(undefined);
   let respond = (): void => undefined;
   f.responseGates.set("convert", new Promise((resolve) => (respond = resolve)));
   f.overrides.set("convert", response(12n, "intention-exclusive"));

@@ -3,15 +3,15 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { type Client, createClient } from "../../src/index.js";
-import { Server } from "../support/server.js";
+import type { Client } from "../../src/index.js";
+import { connectTo, Server } from "../support/server.js";
 
 let server: Server;
 let client: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
+  client = connectTo(server);
 });
 
 after(async () => {

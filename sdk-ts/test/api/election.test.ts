@@ -1,18 +1,10 @@
-/** Elections, against a real server and a fake one that injects failures. */
+/** Elections, against a real server. */
 import assert from "node:assert/strict";
 import { after, before, describe, test, type TestContext } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { aborted } from "node:util";
 
-import { Code, ConnectError } from "@connectrpc/connect";
-
-import { ErrorReason } from "../../src/gen/holdfast/v1/errors_pb.js";
-import { LockEventKind, LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
-import { Mode } from "../../src/gen/holdfast/v1/types_pb.js";
-import { type Client, createClient, type Handle, HoldfastError, type Leader } from "../../src/index.js";
-import { ClientFixture } from "../support/client_fixture.js";
-import { fakeClient, rejection } from "../support/fake_client.js";
-import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
+import type { Client, Handle, Leader } from "../../src/index.js";
+import { connectTo, eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -20,8 +12,8 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
-  other = createClient({ endpoints: server.url });
+  client = connectTo(server);
+  other = connectTo(server);
 });
 
 after(async () => {
@@ -122,15 +114,6 @@ describe("HF-11.46: values, vacancies and candidates", () => {
     await assert.rejects(election.proclaim("deposed"), { reason: "LOST" });
   });
 
-  test("proclaim fails if the server ignores the value", async (t) => {
-    const f = new ClientFixture();
-    t.after(() => f.client.close({ release: true }));
-    const election = f.client.election("boss");
-    const handle = await election.campaign("a");
-    await assert.rejects(election.proclaim("b"), { reason: "INVALID_ARGUMENT", message: /too old/ });
-    assert.ok(handle.held);
-  });
-
   test("candidates are listed in queue order, without the waiters for names below", async () => {
     const n = uniqueName();
     const [election, rivals] = [client.election(n), other.election(n)];
@@ -179,7 +162,7 @@ describe("HF-11.45: lead", () => {
 
   for (const how of ["signal", "close"]) {
     test(`a ${how} withdraws a candidate, and stops a leader before it resigns`, async () => {
-      await using own = createClient({ endpoints: server.url });
+      await using own = connectTo(server);
       const n = uniqueName();
       const stop = new AbortController();
       const lead = (): Promise<string | undefined> =>
@@ -192,7 +175,7 @@ describe("HF-11.45: lead", () => {
       await eventually(async () => (await other.election(n).candidates()).length === 1);
       await own.lock(uniqueName()).using(() => undefined); // the first campaign has its response
       if (how === "signal") stop.abort();
-      else await own.close();
+      else await own.close({ timeoutMs: Infinity });
       assert.equal(await leading, "a");
       await withdrawn;
       assert.equal(await other.election(n).leader(), undefined);
@@ -204,104 +187,5 @@ describe("HF-11.45: lead", () => {
     await assert.rejects(client.election("a//b").lead("a", () => assert.fail("elected")), { reason: "INVALID_NAME" });
     await other.election(n).campaign();
     await assert.rejects(client.election(n).lead("a", { waitMs: 10 }, () => assert.fail("elected")), { reason: "WAIT_LIMIT_REACHED" });
-  });
-
-  test("it retries a campaign that fails transiently", async (t) => {
-    const f = new ClientFixture();
-    t.after(() => f.client.close({ release: true }));
-    f.overrides.set("acquire boss", ["error", { reason: ErrorReason.QUEUE_FULL }]);
-    const leading = f.client.election("boss").lead("a", () => "led");
-    await eventually(() => f.warnings.length >= 2);
-    f.overrides.clear();
-    assert.equal(await leading, "led");
-    assert.match(f.warnings[0]!, /failed to acquire boss; retrying/);
-  });
-
-  test("without a logger, the console gets one failed campaign a minute", async (t) => {
-    const f = new ClientFixture({ logger: undefined });
-    const warn = t.mock.method(console, "warn", () => undefined);
-    const times = [0, 59_999, 60_000];
-    const counts: number[] = [];
-    t.mock.method(f.core, "acquire", () => {
-      counts.push(warn.mock.callCount());
-      const now = times.shift();
-      f.now = now ?? f.now;
-      return Promise.reject(new HoldfastError(now === undefined ? "CLOSED" : "UNAVAILABLE", "injected"));
-    });
-    await assert.rejects(f.client.election("boss").lead("a", () => undefined), { reason: "CLOSED" });
-    assert.deepEqual(counts, [0, 1, 1, 2]);
-    assert.match(String(warn.mock.calls[0]?.arguments[0]), /failed to acquire boss; retrying/);
-  });
-
-  test("without a logger, the console gets a failure after a loss, but no abort error", async (t) => {
-    const f = new ClientFixture({ logger: undefined });
-    t.after(() => f.client.close({ release: true }));
-    const warn = t.mock.method(console, "warn", () => undefined);
-    const endings: ((handle: Handle) => unknown)[] = [
-      (handle) => handle.check(),
-      ({ signal }) => sleep(1, undefined, { signal }),
-      () => Promise.reject(new TypeError("own")),
-    ];
-    await f.client.election("boss").lead("a", async (handle) => {
-      const end = endings.shift();
-      if (end === undefined) return;
-      await Promise.all([aborted(handle.signal, handle), f.emitLoss(handle)]);
-      await end(handle);
-    });
-    const logged = warn.mock.calls.map((call) => String(call.arguments[0]));
-    assert.deepEqual(logged, ["holdfast: the function of boss failed while stopping: TypeError: own"]);
-  });
-});
-
-test("an observer recovers from an outage", async (t) => {
-  let watches = 0;
-  const client = fakeClient(
-    t,
-    ({ service }) =>
-      service(LockService, {
-        async *watchLocks(_, { signal }) {
-          watches++;
-          yield { kind: LockEventKind.PROGRESS };
-          await aborted(signal, signal);
-        },
-        getLock() {
-          if (watches === 1) throw rejection(ErrorReason.NO_QUORUM);
-          return { lock: { holders: [{ mode: Mode.EXCLUSIVE, metadata: "one", grant: { token: 1n } }] } };
-        },
-      }),
-    100,
-  );
-  const leaders = client.election("boss").observe();
-  assert.equal((await leaders.next()).value?.value, "one");
-  await leaders.return();
-});
-
-test("a lagging observer skips reads for earlier leaders", async (t) => {
-  let reads = 0;
-  const client = fakeClient(t, ({ service }) =>
-    service(LockService, {
-      async *watchLocks() {
-        await Promise.resolve();
-        for (const token of [1n, 2n, 3n, 4n]) yield { kind: LockEventKind.GRANTED, claims: [{ name: "boss" }], token };
-        throw new ConnectError("end of script", Code.PermissionDenied);
-      },
-      getLock() {
-        reads++;
-        return { lock: { holders: [{ mode: Mode.EXCLUSIVE, grant: { token: 3n } }] } };
-      },
-    }),
-  );
-  const leaders = client.election("boss").observe();
-  assert.equal((await leaders.next()).value?.token, 3n);
-  await assert.rejects(leaders.next(), /end of script/);
-  assert.equal(reads, 2); // one each for the first and last events
-});
-
-test("an observer stops on abort even if the abort reason is a retryable error", async (t) => {
-  const signal = AbortSignal.abort(new HoldfastError("NO_QUORUM", "unrelated call failed"));
-  const client = fakeClient(t, () => undefined);
-  await assert.rejects(client.election("boss").observe({ signal }).next(), {
-    reason: "CANCELLED",
-    cause: signal.reason,
   });
 });

@@ -7,7 +7,7 @@ import { Guard, Sql } from "../../src/fence.js";
 import { type Client, createClient, type Handle, type Lock } from "../../src/index.js";
 import { openTelemetry } from "../../src/otel.js";
 import * as web from "../../src/web.js";
-import { Server, uniqueName } from "../support/server.js";
+import { connectTo, Server, uniqueName } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -15,7 +15,7 @@ let handle: Handle;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
+  client = connectTo(server);
   handle = await client.lock(uniqueName()).acquire();
 });
 

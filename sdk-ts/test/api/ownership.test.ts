@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { EventEmitter } from "node:events";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as turn } from "node:timers/promises";
 
-import { type Client, createClient, type Handle, type HoldfastError, type Lock, type Owner } from "../../src/index.js";
-import { eventually, Server, uniqueName } from "../support/server.js";
+import type { Client, Handle, HoldfastError, Lock, Owner } from "../../src/index.js";
+import { connectTo, eventually, HANG_MS, Server, uniqueName } from "../support/server.js";
 
 let server: Server;
 let client: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
+  client = connectTo(server);
 });
 
 after(async () => {
@@ -24,8 +24,8 @@ after(async () => {
 type Work = () => Promise<unknown>;
 
 /** The wait limit turns a hang into a failure. */
-const lock = (n: string): Lock => client.lock(n, { waitMs: 20_000 });
-const reentrant = (n: string): Lock => client.reentrantLock(n, { waitMs: 20_000 });
+const lock = (n: string): Lock => client.lock(n, { waitMs: HANG_MS });
+const reentrant = (n: string): Lock => client.reentrantLock(n, { waitMs: HANG_MS });
 /** Runs a function outside any block, like an unrelated task. */
 const outside = AsyncResource.bind(<T>(fn: () => T): T => fn());
 const queued = (n: string): Promise<void> => eventually(async () => (await client.getLock(n)).waitersTotal > 0);
@@ -63,7 +63,9 @@ describe("ten concurrent increments give 10", () => {
         const job = uniqueName();
         let n = 0;
         const increment = async (): Promise<void> => {
-          n = (await sleep(2, n)) + 1;
+          const seen = n;
+          await client.getLock(job); // gives the other tasks time to enter
+          n = seen + 1;
         };
         await scope(job, () => Promise.all(Array.from({ length: 10 }, () => task(job, increment))));
         assert.equal(n, 10);
@@ -81,7 +83,7 @@ describe("the async context never grants entry", () => {
       for (const name of [n, `${n}/1`, `${n}/1/a`]) {
         await assert.rejects(lock(name).acquire(), refused);
         await assert.rejects(client.lockAll([reentrant(name), uniqueName()]).using(() => undefined), refused);
-        await assert.rejects(client.owner().lock(name).acquire({ waitMs: 20_000 }), refused);
+        await assert.rejects(client.owner().lock(name).acquire({ waitMs: HANG_MS }), refused);
         assert.equal(await lock(name).tryAcquire(), undefined);
       }
     });
@@ -120,7 +122,7 @@ describe("the async context never grants entry", () => {
     await outer.within(() =>
       reader.using(async (inner) => {
         for (const handle of [outer, inner]) {
-          await assert.rejects(handle.upgrade({ waitMs: 20_000 }), { reason: "SELF_DEADLOCK" });
+          await assert.rejects(handle.upgrade({ waitMs: HANG_MS }), { reason: "SELF_DEADLOCK" });
         }
       }),
     );
@@ -170,7 +172,7 @@ describe("code that outlives its scope", () => {
     await using handle = await lock(uniqueName()).acquire();
     const leftovers = [
       handle.within(() => probe(handle.name)),
-      await handle.within(() => sleep(0, probe(handle.name))),
+      await handle.within(() => turn(probe(handle.name))),
     ];
     for (const leftover of leftovers) assert.equal(await leftover(), undefined);
   });
@@ -233,7 +235,15 @@ test("with more than 256 enclosing scopes, the overlapping parent is still sent"
   const handles = await Promise.all(Array.from({ length: 300 }, () => lock(uniqueName()).acquire()));
   const descend = (i: number): Promise<Handle | undefined> =>
     handles[i]?.within(() => descend(i + 1)) ?? reentrant(`${handles[0]!.name}/leaf`).tryAcquire();
-  assert.ok(await descend(0));
+  const leaf = await descend(0);
+  assert.ok(leaf);
+  await Promise.all([leaf, ...handles].map((handle) => handle.release()));
+});
+
+test("nesting beyond the limit is rejected", async () => {
+  const lock = client.reentrantLock(uniqueName(), { waitMs: 0 });
+  const recurse = (): Promise<void> => lock.using(recurse);
+  await assert.rejects(recurse(), { reason: "INVALID_ARGUMENT" });
 });
 
 describe("run", () => {
@@ -258,7 +268,7 @@ describe("run", () => {
       assert.equal(await lock(b).tryAcquire(), undefined);
       const holding = lock(a).using(async () => {
         await queued(b);
-        await assert.rejects(outside(() => rival.owner.lock(a).acquire({ waitMs: 50 })), { reason: "WAIT_LIMIT_REACHED" });
+        await assert.rejects(outside(() => rival.owner.lock(a).acquire({ waitMs: 1 })), { reason: "WAIT_LIMIT_REACHED" });
         await rival.release();
       });
       await Promise.all([holding, lock(b).using(() => undefined)]);
@@ -285,7 +295,7 @@ describe("run", () => {
           void outside(() => rival.owner.lock(a).using(() => rival.release()));
           await queued(a);
         }
-        await second(b, () => sleep(0), owner);
+        await second(b, () => turn(), owner);
       };
       await client.run((owner) => first(a, () => contend(owner), owner));
       assert.equal(attempts, 2);

@@ -5,9 +5,9 @@ import { after, before, describe, test } from "node:test";
 import { createClient as createRpcClient } from "@connectrpc/connect";
 
 import { LockEventKind, LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
-import { type Client, createClient, HoldfastError, type LockEvent } from "../../src/index.js";
+import { type Client, HoldfastError, type LockEvent } from "../../src/index.js";
 import { nodePlatform } from "../../src/platform/node.js";
-import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
+import { connectTo, eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -15,8 +15,8 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url, metadata: "first client" });
-  other = createClient({ endpoints: server.url });
+  client = connectTo(server, { metadata: "first client" });
+  other = connectTo(server);
 });
 
 after(async () => {
@@ -86,7 +86,7 @@ describe("reads", () => {
     const next = first.next();
     controller.abort();
     await assert.rejects(next, (e) => HoldfastError.is(e, "CANCELLED"));
-    const closing = createClient({ endpoints: server.url });
+    const closing = connectTo(server);
     const second = closing.watch(uniqueName());
     await second.next();
     const last = second.next();

@@ -4,8 +4,8 @@ import { test, type TestContext } from "node:test";
 
 import { Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
 import { ClientFixture } from "../support/client_fixture.js";
-import { eventually } from "../support/server.js";
 import { granted } from "../support/session_fixture.js";
+import { elapsed, until } from "../support/virtual_time.js";
 
 function setUp(t: TestContext): ClientFixture {
   const f = new ClientFixture();
@@ -16,13 +16,9 @@ function setUp(t: TestContext): ClientFixture {
 test("a try-acquire is repeated for 2 s if the holder does not answer the recall", async (t) => {
   const f = setUp(t);
   f.overrides.set("acquire a", ["acquire", { outcome: Outcome.SUSPENDED, recalling: true }]);
-  const result = assert.rejects(f.client.lock("a").tryAcquire(), { reason: "SUSPENDED" });
-  await eventually(() => f.requests.length >= 2);
-  f.now = 1999;
-  const before = f.requests.length;
-  await eventually(() => f.requests.length >= before + 2);
-  f.now = 2000;
-  await result;
+  const ms = await elapsed(() => assert.rejects(f.client.lock("a").tryAcquire(), { reason: "SUSPENDED" }));
+  // The delays are 5, 10, 20 and 40 ms, and then 80 ms.
+  assert.deepEqual([ms, f.requests.length], [75 + 25 * 80, 1 + 4 + 25]);
 });
 
 test("cancellation ends the repetitions", async (t) => {
@@ -30,7 +26,7 @@ test("cancellation ends the repetitions", async (t) => {
   f.overrides.set("acquire a", ["acquire", { outcome: Outcome.SUSPENDED, recalling: true }]);
   const controller = new AbortController();
   const result = assert.rejects(f.acquire("a", { waitMs: 0, signal: controller.signal }), { reason: "CANCELLED" });
-  await eventually(() => f.requests.length >= 2);
+  await until(() => f.requests.length >= 2);
   controller.abort();
   await result;
 });

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 
-import { type Client, createClient, type Handle, HoldfastError } from "../../src/index.js";
-import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
+import { type Client, type Handle, HoldfastError } from "../../src/index.js";
+import { connectTo, eventually, HANG_MS, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -11,8 +11,8 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
-  other = createClient({ endpoints: server.url });
+  client = connectTo(server);
+  other = connectTo(server);
 });
 
 after(async () => {
@@ -70,8 +70,8 @@ describe("run", () => {
     const rival = await other.lock(b).acquire();
     let first: Promise<Handle> | undefined;
     const run = client.run(() => {
-      first = client.lock(a).acquire({ waitMs: 20_000 });
-      return Promise.all([first, client.lock(b).acquire({ waitMs: 20_000, priority: -1 })]);
+      first = client.lock(a).acquire({ waitMs: HANG_MS });
+      return Promise.all([first, client.lock(b).acquire({ waitMs: HANG_MS, priority: -1 })]);
     });
     const failed = assert.rejects(run, { reason: "DEADLOCK_VICTIM", message: new RegExp(`still holds ${a}`) });
     await waitForWaiters(client, b, 1);

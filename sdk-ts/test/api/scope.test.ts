@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { AsyncResource } from "node:async_hooks";
 import { after, before, describe, test } from "node:test";
 
-import { type Client, createClient, type Handle, HoldfastError, LostError, type Reason } from "../../src/index.js";
-import { Server, uniqueName } from "../support/server.js";
+import { type Client, type Handle, HoldfastError, LostError, type Reason } from "../../src/index.js";
+import { connectTo, Server, uniqueName } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -12,8 +12,8 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
-  other = createClient({ endpoints: server.url });
+  client = connectTo(server);
+  other = connectTo(server);
 });
 
 after(async () => {
@@ -39,7 +39,7 @@ describe("a lock that is lost when its grant arrives", () => {
   let wideMarginClient: Client;
 
   before(() => {
-    wideMarginClient = createClient({ endpoints: server.url, safetyMarginMs: 1000 });
+    wideMarginClient = connectTo(server, { safetyMarginMs: 1000 });
   });
   after(() => wideMarginClient.close({ release: true }));
 
@@ -103,7 +103,7 @@ describe("run", () => {
   });
 
   test("does not retry after the client is closed", async () => {
-    const closed = createClient({ endpoints: server.url });
+    const closed = connectTo(server);
     let attempts = 0;
     const run = closed.run(async () => {
       await closed.close();
@@ -124,11 +124,10 @@ test("an undefined option does not override its default", async () => {
   const n = uniqueName();
   const lock = client.lock(n, { waitMs: 0 });
   await other.lock(n).using(async () => {
-    const signal = AbortSignal.timeout(20_000);
-    await assert.rejects(lock.acquire({ waitMs: undefined, signal }), hasReason("HELD"));
-    await assert.rejects(client.lockAll([lock], { waitMs: undefined }).acquire({ signal }), hasReason("HELD"));
+    await assert.rejects(lock.acquire({ waitMs: undefined }), hasReason("HELD"));
+    await assert.rejects(client.lockAll([lock], { waitMs: undefined }).acquire(), hasReason("HELD"));
     await assert.rejects(
-      client.election(n, { waitMs: 0 }).campaign("", { waitMs: undefined, signal }),
+      client.election(n, { waitMs: 0 }).campaign("", { waitMs: undefined }),
       hasReason("HELD"),
     );
   });

@@ -4,7 +4,8 @@ import { afterEach, beforeEach, describe, test } from "node:test";
 
 import type { Telemetry } from "../../src/index.js";
 import { ClientFixture } from "../support/client_fixture.js";
-import { queued, settle } from "../support/session_fixture.js";
+import { queued } from "../support/session_fixture.js";
+import { settle } from "../support/virtual_time.js";
 
 const CLOSED = { reason: "CLOSED" };
 
@@ -50,7 +51,7 @@ describe("close", () => {
     assert.match(f.warnings.join(), /closed while holding a;/);
   });
 
-  test("does not wait for the block that calls it", { timeout: 20_000 }, async () => {
+  test("does not wait for the block that calls it", async () => {
     const block = f.client.lock("a").using(() => f.client.close({ timeoutMs: Infinity }));
     await assert.rejects(block, { lostReason: "closed" });
     assert.deepEqual([f.closed, f.requests], [[], ["acquire a"]]);

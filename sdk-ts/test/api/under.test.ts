@@ -2,16 +2,15 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { aborted } from "node:util";
 
-import { ErrorReason } from "../../src/gen/holdfast/v1/errors_pb.js";
+import { createClient as createRpcClient } from "@connectrpc/connect";
+import { createConnectTransport } from "@connectrpc/connect-web";
+
 import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
-import { SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
-import { type Client, createClient, type Handle, LostError } from "../../src/index.js";
+import { type Client, type Handle, LostError } from "../../src/index.js";
 import { BorrowedSession } from "../../src/session/borrowed.js";
-import { fakeClient, rejection } from "../support/fake_client.js";
-import { Server, uniqueName, waitForWaiters } from "../support/server.js";
+import { connectTo, PATIENT, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
 let client: Client;
@@ -19,8 +18,8 @@ let other: Client;
 
 before(async () => {
   server = await Server.start();
-  client = createClient({ endpoints: server.url });
-  other = createClient({ endpoints: server.url });
+  client = connectTo(server);
+  other = connectTo(server);
 });
 
 after(async () => {
@@ -29,17 +28,15 @@ after(async () => {
   await server.stop();
 });
 
-/** Acquires a detached grant whose TTL is so long that no periodic renewal happens during a test. */
+/** Acquires a detached grant that outlasts any test. */
 async function detached(): Promise<{ name: string; ref: string; token: bigint }> {
   const name = uniqueName();
-  return { name, ...(await other.acquireDetached(name, { ttlMs: 60_000 })) };
+  return { name, ...(await other.acquireDetached(name, { ttlMs: PATIENT.ttlMs })) };
 }
 
-test("the grant is renewed beyond its TTL, and is not released", async () => {
-  const name = uniqueName();
-  const { ref, token } = await other.acquireDetached(name, { ttlMs: 2000 });
+test("the grant is not released", async () => {
+  const { name, ref, token } = await detached();
   const grant = await client.under(`${ref}\n`, async (borrowed) => {
-    await sleep(2200, undefined, { signal: borrowed.signal });
     await assert.rejects((borrowed as Handle).release(), { reason: "INVALID_ARGUMENT" });
     return borrowed;
   });
@@ -60,10 +57,24 @@ test("the function is a block of the grant", async () => {
   assert.equal(await client.reentrantLock(name).tryAcquire(), undefined);
 });
 
-test("renewing a nested lock leaves the lease of the grant to under", async () => {
+test("renewing a nested lock leaves the lease of the grant to under", async (t) => {
+  t.mock.method(BorrowedSession.prototype, "start", () => undefined); // under then renews only at its start and end
   const name = uniqueName();
-  const { ref } = await other.acquireDetached(name, { leaseMs: 60_000 });
-  await client.under(ref, () => client.reentrantLock(name).using((inner) => inner.renew()));
+  const { id, ref } = await other.acquireDetached(name, { ttlMs: PATIENT.ttlMs, leaseMs: 600_000 });
+  const locks = createRpcClient(LockService, createConnectTransport({ baseUrl: server.url }));
+  const leaseDeadline = async (): Promise<bigint> =>
+    (await locks.getLock({ name })).lock!.holders.find(({ grant }) => grant?.id === id)!.grant!.deadlines!.leaseMs;
+  const [before, after] = await client.under(ref, () =>
+    client.reentrantLock(name).using(async (inner) => {
+      const deadline = await leaseDeadline();
+      await server.advance(1000);
+      await inner.renew();
+      return [deadline, await leaseDeadline()] as const;
+    }),
+  );
+  assert.equal(after, before);
+  const final = await leaseDeadline();
+  assert.ok(final >= before + 1000n, `under moved the lease from ${before} to ${final}`);
 });
 
 test("the function is not called if the grant has ended", async () => {
@@ -87,12 +98,13 @@ test("the loss says that another process released the grant", async () => {
   await assert.rejects(client.under((await detached()).ref, ({ ref }) => other.releaseDetached(ref)), { message: /released/ });
 });
 
-test("a renewal reveals a loss to the function and to the locks that share its token", async () => {
-  const name = uniqueName();
-  const { ref } = await other.acquireDetached(name, { ttlMs: 3000 });
+test("a renewal reveals a loss to the function and to the locks that share its token", async (t) => {
+  const start = t.mock.method(BorrowedSession.prototype, "start", () => undefined);
+  const { name, ref } = await detached();
   const work = client.under(ref, async (grant) => {
     const inner = await client.reentrantLock(name).acquire();
-    await Promise.all([aborted(grant.signal, grant), other.admin.revokeGrant(ref)]);
+    await other.admin.revokeGrant(ref);
+    await Promise.all([aborted(grant.signal, grant), (start.mock.calls[0]!.this as BorrowedSession).renew(Infinity)]);
     assert.equal(inner.lostReason, "revoked");
   });
   await assert.rejects(work, { lostReason: "revoked" });
@@ -110,13 +122,12 @@ test("a nested acquire fails if the grant has ended unnoticed", async () => {
 });
 
 test("a nested acquire fails if the grant ends while it waits", async (t) => {
-  const renew = t.mock.method(BorrowedSession.prototype, "renew");
+  t.mock.method(BorrowedSession.prototype, "start", () => undefined); // no renewal reveals the loss
   const [{ ref }, busy] = [await detached(), await detached()];
   const waiting = assert.rejects(client.under(ref, (parent) => client.lock(busy.name).acquire({ parent })), LostError);
   await waitForWaiters(other, busy.name, 1);
   await other.releaseDetached(ref);
   await waiting;
-  assert.equal(renew.mock.callCount(), 0, "the server reported the loss, and not a renewal");
 });
 
 test("a local parent fails an acquire if it was lost, but not if it was only released", async () => {
@@ -142,12 +153,12 @@ test("a signal reaches the function, and a lazy result is refused", async () => 
 
 test("a close waits for the function, and then reports the grant as lost", async () => {
   const { ref } = await detached();
-  for (const [timeoutMs, expected] of [[10_000, "finished"], [0, "closed"]] as const) {
-    const own = createClient({ endpoints: server.url });
+  for (const [timeoutMs, expected] of [[Infinity, "finished"], [0, "closed"]] as const) {
+    const own = connectTo(server);
     const started = new AbortController();
-    const work = own.under(ref, async () => {
+    const work = own.under(ref, async (grant) => {
       started.abort();
-      await sleep(50);
+      await (timeoutMs === 0 ? aborted(grant.signal, grant) : other.getLock("round-trip"));
       return "finished";
     });
     const outcome = work.catch((e: unknown) => (e as LostError).lostReason);
@@ -156,22 +167,4 @@ test("a close waits for the function, and then reports the grant as lost", async
     assert.equal(await outcome, expected);
   }
   assert.equal(await other.releaseDetached(ref), 0);
-});
-
-test("a grant that cannot be renewed expires locally, and its session is left alone", async (t) => {
-  const requestIds: bigint[] = [];
-  let closes = 0;
-  const isolated = fakeClient(t, ({ service }) => {
-    service(LockService, {
-      renew({ requestId }) {
-        if (requestIds.push(requestId) > 1) throw rejection(ErrorReason.NO_QUORUM);
-        return { stamp: { timeMs: 1000n }, grant: { id: 1n, token: 1n, claims: [{ name: "a" }], deadlines: { sessionMs: 2000n } } };
-      },
-    });
-    service(SessionService, { closeSession: () => (closes++, {}) });
-  });
-  await assert.rejects(isolated.under("1-2", (grant) => aborted(grant.signal, grant)), { lostReason: "expired" });
-  await isolated.close();
-  assert.ok(requestIds.length > 1);
-  assert.deepEqual([new Set(requestIds), closes], [new Set([0n]), 0]);
 });

@@ -10,7 +10,7 @@ import * as path from "node:path";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 
-import { PACKAGE, ROOT, Server } from "../support/server.js";
+import { HANG_MS, PACKAGE, PATIENT, ROOT, Server } from "../support/server.js";
 
 const run = promisify(execFile);
 const TSC = path.join(PACKAGE, "node_modules/typescript/bin/tsc");
@@ -57,13 +57,13 @@ function failWithCompilerOutput(e: unknown): never {
 
 async function node(...args: string[]): Promise<string> {
   const env = { ...process.env, HOLDFAST_ENDPOINTS: server.url };
-  const { stdout } = await run(process.execPath, args, { cwd: dir, env, timeout: 60_000 });
+  const { stdout } = await run(process.execPath, args, { cwd: dir, env, timeout: HANG_MS });
   return stdout;
 }
 
 const SMOKE_TEST = `
   const server = await Server.start();
-  const client = createClient({ endpoints: server.url });
+  const client = createClient({ endpoints: server.url, ...${JSON.stringify(PATIENT)} });
   const handle = await client.lock("package").acquire();
   await handle.release();
   await client.close();

@@ -8,8 +8,7 @@ import * as path from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
-import { createClient } from "../../src/index.js";
-import { eventually, PACKAGE, Server } from "../support/server.js";
+import { connectTo, eventually, HANG_MS, PACKAGE, Server } from "../support/server.js";
 
 /** Returns an executable from the package for this platform, which is the first in its scope. */
 function installed(scope: string, file: string): string {
@@ -47,21 +46,21 @@ for (const [runtime, [command, ...flags]] of Object.entries(RUNTIMES)) {
   const handOver = async (...args: string[]): Promise<string> => {
     const program = path.join(import.meta.dirname, "../programs/hand_over.js");
     const env = { ...process.env, HOLDFAST_AUTH_TOKEN_FILE: tokenFile, DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
-    const { stdout } = await promisify(execFile)(command!, [...flags, program, ...args], { env, timeout: 60_000 });
+    const { stdout } = await promisify(execFile)(command!, [...flags, program, ...args], { env, timeout: HANG_MS });
     assert.match(stdout, /^locked\n/);
     return stdout.split("\n")[1]!;
   };
 
   test(`HF-11.9: ${runtime} locks over http, and releases at exit`, async () => {
     const name = await handOver(plain.url);
-    await using client = createClient({ endpoints: plain.url });
+    await using client = connectTo(plain);
     assert.deepEqual((await client.getLock(name)).holders, []);
   });
 
   test(`${runtime} runs a pool, an election, a borrowed grant and a group`, async () => {
     const program = path.join(import.meta.dirname, "../programs/coordinate.js");
     const env = { ...process.env, DENO_NO_UPDATE_CHECK: "1", DO_NOT_TRACK: "1" };
-    const { stdout } = await promisify(execFile)(command!, [...flags, program, plain.url], { env, timeout: 60_000 });
+    const { stdout } = await promisify(execFile)(command!, [...flags, program, plain.url], { env, timeout: HANG_MS });
     assert.equal(stdout, "red\nleading\nentered\nowning 0\n");
   });
 

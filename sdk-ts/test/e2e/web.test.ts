@@ -12,8 +12,8 @@ import * as path from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { after, before, test } from "node:test";
 
-import { createClient, escapeSegment } from "../../src/index.js";
-import { eventually, PACKAGE, Server } from "../support/server.js";
+import { escapeSegment } from "../../src/index.js";
+import { connectTo, eventually, HANG_MS, PACKAGE, PATIENT, Server } from "../support/server.js";
 import { CASES } from "../support/web_locks_cases.js";
 
 /** Returns the browser executable. `$CHROMIUM` may be a path or a command name. */
@@ -148,7 +148,7 @@ const page = (url: string): string => `<!doctype html>
 <script type="module">
   import * as holdfast from "@holdfast/client/web";
   globalThis.holdfast = holdfast;
-  globalThis.client = holdfast.createClient({ endpoints: "${url}", ttlMs: 4000 });
+  globalThis.client = holdfast.createClient({ endpoints: "${url}", ...${JSON.stringify(PATIENT)} });
   globalThis.ready = true;
 </script>`;
 
@@ -185,8 +185,8 @@ after(async () => {
   await browser.close();
 });
 
-test("a page can acquire, renew, wait for and lose a lock", async () => {
-  await using node = createClient({ endpoints: server.url });
+test("a page can acquire, wait for and lose a lock", async () => {
+  await using node = connectTo(server);
   assert.equal(
     await browser.eval(`(async () => {
       globalThis.handle = await client.lock("web/a").acquire({ metadata: "page" });
@@ -196,9 +196,6 @@ test("a page can acquire, renew, wait for and lose a lock", async () => {
   );
   assert.equal(await node.lock("web/a").tryAcquire(), undefined);
 
-  // Renewals keep the lock beyond the 4 s TTL.
-  await browser.eval("new Promise((resolve) => setTimeout(resolve, 6000))");
-  assert.equal(await browser.eval("handle.check(), handle.held"), true);
   const [holder] = (await node.getLock("web/a")).holders;
   assert.equal(holder?.metadata, "page");
 
@@ -217,10 +214,20 @@ test("a page can acquire, renew, wait for and lose a lock", async () => {
   assert.equal(await browser.eval("lost"), "revoked");
 });
 
+test("a page renews its session", async () => {
+  const open = `holdfast.createClient({ endpoints: "${server.url}", ttlMs: 3000, callTimeoutMs: ${HANG_MS} })`;
+  await browser.eval(`void (globalThis.renewing = ${open})`);
+  // A session that has expired on a stalled machine is replaced.
+  const renewed = `renewing.sessionId().then(() =>
+    performance.getEntriesByType("resource").some((call) => call.name.endsWith("/RenewSession") && call.responseStatus === 200))`;
+  await eventually(async () => (await browser.eval(renewed)) === true);
+  await browser.eval("renewing.close()");
+});
+
 test("a page reuses a cached lock, and gives it up in the middle of a loop of hits", async () => {
-  await using node = createClient({ endpoints: server.url });
+  await using node = connectTo(server);
   await browser.eval(`void (globalThis.loop = (async () => {
-    await using cached = holdfast.createClient({ endpoints: "${server.url}" });
+    await using cached = holdfast.createClient({ endpoints: "${server.url}", ...${JSON.stringify(PATIENT)} });
     const lock = cached.lock("web/cached", { cached: true });
     for (let last; !globalThis.stopped; ) {
       const token = await lock.using((h) => h.token);
@@ -268,7 +275,7 @@ test("a page uses a pool, an election, a borrowed grant and a group", async () =
     const item = await client.pool("web/pool", ["red"]).using((item) => item);
     const election = client.election("web/boss");
     const value = await election.lead("a", () => election.proclaim("b").then(() => election.leader()).then((l) => l.value));
-    const { ref, token } = await client.acquireDetached("web/deploy");
+    const { ref, token } = await client.acquireDetached("web/deploy", { ttlMs: ${PATIENT.ttlMs} });
     const entered = await client.under(ref, (parent) => client.lock("web/deploy").using({ parent }, (h) => h.token === token));
     const stop = new AbortController();
     const owned = [];
@@ -294,10 +301,10 @@ for (const [title, { expected }] of Object.entries(CASES)) {
 }
 
 test("closing the client waits for the page's work", async () => {
-  await using node = createClient({ endpoints: server.url });
+  await using node = connectTo(server);
   await browser.eval(`(async () => {
     const handle = await client.lock("web/d").acquire();
-    const closed = client.close();
+    const closed = client.close({ timeoutMs: Infinity });
     await new Promise((resolve) => setTimeout(resolve, 20));
     handle.check();
     await Promise.all([handle.release(), closed]);

@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { test } from "node:test";
 
-import { createClient } from "../../src/index.js";
 import { webPlatform } from "../../src/platform/browser.js";
 import { processMetadata } from "../../src/platform/metadata.js";
-import { Server, uniqueName } from "../support/server.js";
+import { connectTo, PATIENT, Server, uniqueName } from "../support/server.js";
 
 const host = hostname().slice(0, 64);
 
@@ -36,12 +35,12 @@ test("sessions and detached grants carry the metadata", async (t) => {
   const server = await Server.start();
   t.after(() => server.stop());
   for (const metadata of [undefined, "", "mine"]) {
-    await using client = createClient({ endpoints: server.url, metadata });
+    await using client = connectTo(server, { metadata });
     const expected = metadata ?? `metadata.test.js, ${host}, pid ${process.pid}`;
     const [held, detached, repeatable] = [uniqueName(), uniqueName(), uniqueName()];
     await using handle = await client.lock(held).acquire();
-    await client.acquireDetached(client.lock(detached));
-    await client.acquireDetached(client.lock(repeatable), { nonce: repeatable });
+    await client.acquireDetached(client.lock(detached), { ttlMs: PATIENT.ttlMs });
+    await client.acquireDetached(client.lock(repeatable), { nonce: repeatable, ttlMs: PATIENT.ttlMs });
     assert.equal((await client.getLock(handle.name)).holders[0]?.sessionMetadata, expected);
     assert.equal((await client.getLock(detached)).holders[0]?.metadata, expected);
     assert.equal((await client.getLock(repeatable)).holders[0]?.metadata, "");

@@ -1,35 +1,20 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import * as path from "node:path";
 import { test } from "node:test";
-import { promisify } from "node:util";
 
-import { createClient } from "../../src/index.js";
 import { suspendDetectingClock } from "../../src/platform/clock.js";
-import { Server } from "../support/server.js";
-
-test("the client works while a test mocks its timers", { timeout: 60_000 }, async (t) => {
-  await using server = await Server.start();
-  t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"], now: Date.now() });
-  await using client = createClient({ endpoints: server.url });
-  await client.lock("a").using(async (handle) => {
-    t.mock.timers.tick(3_600_000);
-    await assert.rejects(client.lock("a").acquire({ background: true, waitMs: 50 }), { reason: "WAIT_LIMIT_REACHED" });
-    handle.check();
-  });
-  assert.equal((await client.getLock("a")).holders.length, 0);
-});
-
-test("the client works if fake timers were installed before it was imported", async () => {
-  await using server = await Server.start();
-  const program = path.join(import.meta.dirname, "../programs/fake_timers_first.js");
-  const { stdout } = await promisify(execFile)(process.execPath, [program, server.url], { timeout: 60_000 });
-  assert.equal(stdout, "WAIT_LIMIT_REACHED\n");
-});
+import { startInterval, startTimer } from "../../src/platform/timers.js";
 
 test("a mocked date is not taken for a suspend", (t) => {
   const clock = suspendDetectingClock();
   const before = clock();
   t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "setImmediate", "Date"], now: Date.now() + 3_600_000 });
   assert.ok(clock() - before < 3_600_000);
+});
+
+test("HF-11.9: timers do not keep the process alive", () => {
+  for (const start of [startTimer, startInterval]) {
+    const timer = start(() => undefined, 1000);
+    assert.equal(timer.hasRef(), false);
+    timer.close();
+  }
 });

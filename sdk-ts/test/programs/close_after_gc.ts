@@ -3,7 +3,7 @@ import { setTimeout } from "node:timers/promises";
 
 import { createClient, type HoldfastError } from "../../src/web.js";
 
-const client = createClient({ endpoints: process.argv[2]! });
+const client = createClient({ endpoints: process.argv[2]!, ttlMs: 600_000, callTimeoutMs: 600_000 });
 const events = client.watch("collected");
 await events.next();
 const next = events.next().then(

@@ -4,7 +4,7 @@ import { createClient } from "../../src/index.js";
 const endpoints = process.argv[2]!;
 
 async function useAndClose(): Promise<void> {
-  const client = createClient({ endpoints });
+  const client = createClient({ endpoints, ttlMs: 600_000, callTimeoutMs: 600_000 });
   const all = Array.from({ length: 50 }, (_, i) => client.lock(`close/all/${i}`).acquire());
   await client.lock("close/a").acquire();
   await Promise.all(all);

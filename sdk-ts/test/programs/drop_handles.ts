@@ -1,11 +1,11 @@
-/** Drops handles in several ways, and prints the warnings and the locks that remain. Requires --expose-gc. */
+/** Drops handles in several ways, and prints those that were reported, and how many locks are held. Requires --expose-gc. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { createClient, type Handle } from "../../src/index.js";
 
 const [endpoints, prefix] = process.argv.slice(2) as [string, string];
 const warnings: string[] = [];
-const client = createClient({ endpoints, ttlMs: 6000, logger: { warn: (message) => warnings.push(message) } });
+const client = createClient({ endpoints, ttlMs: 600_000, callTimeoutMs: 600_000, logger: { warn: (message) => warnings.push(message) } });
 const acquire = (name: string): Promise<Handle> => client.lock(`${prefix}/${name}`).acquire();
 
 class Job {
@@ -41,7 +41,6 @@ while (collected().length < 5) {
   await sleep(100);
   globalThis.gc!();
 }
-const before = await held();
-while ((await held()).length > 4) await sleep(100);
-console.log(JSON.stringify({ before: before.length, after: await held(), kept: kept.held }));
+const names = warnings.map((message) => /(\w+) was garbage collected/.exec(message)?.[1]);
+console.log(JSON.stringify({ collected: names.sort(), held: (await held()).length, kept: kept.held }));
 await client.close({ release: true });

@@ -5,7 +5,7 @@ import { install } from "@sinonjs/fake-timers";
 const clock = install({ toNotFake: ["nextTick"] });
 const { createClient, HoldfastError } = await import("../../src/index.js");
 
-const client = createClient({ endpoints: process.argv[2]! });
+const client = createClient({ endpoints: process.argv[2]!, ttlMs: 600_000, callTimeoutMs: 600_000 });
 await client.lock("a").using(async (handle) => {
   clock.tick(3_600_000);
   const outcome: unknown = await client.lock("a").acquire({ background: true, waitMs: 50 }).catch((e: unknown) => e);

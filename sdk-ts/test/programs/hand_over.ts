@@ -6,7 +6,7 @@ import { createClient } from "../../src/index.js";
 Object.assign(dns.promises, { lookup: () => Promise.resolve([{ address: "127.0.0.1", family: 4 }]) });
 
 const [endpoints, tls] = process.argv.slice(2) as [string, string?];
-const client = createClient({ endpoints, ...(tls && { tls: JSON.parse(tls) as object }) });
+const client = createClient({ endpoints, ttlMs: 600_000, callTimeoutMs: 600_000, ...(tls && { tls: JSON.parse(tls) as object }) });
 const lock = client.lock(`runtimes/${process.pid}`);
 const holding = await lock.acquire();
 const waiting = lock.using({ background: true }, () => "locked");

@@ -10,7 +10,7 @@ const { endpoints, memory, rounds } = workerData as {
 };
 const cell = new Int32Array(memory);
 
-await using client = createClient({ endpoints });
+await using client = createClient({ endpoints, ttlMs: 600_000, callTimeoutMs: 600_000 });
 for (let i = 0; i < rounds; i++) {
   await client.lock("workers/cell").using(async (h) => {
     const before = cell[0]!;

@@ -1,7 +1,7 @@
 /** The cost of an operation must not grow with the number of holds or waits. */
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
-import { afterEach, test } from "node:test";
+import { test } from "node:test";
 
 import { create } from "@bufbuild/protobuf";
 
@@ -12,9 +12,8 @@ import { claimsToProto } from "../../src/protoconv.js";
 import { Hold } from "../../src/session/state.js";
 import type { Claim } from "../../src/types.js";
 import { ClientFixture } from "../support/client_fixture.js";
-import { closeFixtures, granted, queued, results, SessionFixture, settle } from "../support/session_fixture.js";
-
-afterEach(closeFixtures);
+import { granted, queued, results, SessionFixture } from "../support/session_fixture.js";
+import { settle } from "../support/virtual_time.js";
 
 const SCHEMA: Claim = { name: "schema", mode: "shared" };
 const row = (i: number): Claim => ({ name: `row/${i}`, mode: "exclusive" });

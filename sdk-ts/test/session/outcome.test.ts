@@ -1,6 +1,6 @@
 /** Late, lost and rejected responses must not leak grants. */
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, describe, test } from "node:test";
+import { beforeEach, describe, test } from "node:test";
 
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -16,8 +16,8 @@ import { nodePlatform } from "../../src/platform/node.js";
 import { convertOp, renewOp } from "../../src/session/requests.js";
 import type { Hold } from "../../src/session/state.js";
 import { callError } from "../../src/transport/call_error.js";
-import { closeFixtures, granted, queued, results, SessionFixture, settle } from "../support/session_fixture.js";
-import "../support/mock_timers.js";
+import { granted, queued, results, SessionFixture } from "../support/session_fixture.js";
+import { settle, sleep, until } from "../support/virtual_time.js";
 
 const operationKinds = (batch: ExecuteRequest) => batch.operations.map((options) => options.operation.case);
 /** Returns the grant IDs of all releases sent, in order. */
@@ -26,10 +26,7 @@ const released = (f: SessionFixture) =>
     .flatMap((batch) => batch.operations)
     .flatMap(({ operation: options }) => (options.case === "release" ? [options.value.grantId] : []));
 
-afterEach(closeFixtures);
-
-test("releases and cancels are retried while a proxy rejects every request", async (t) => {
-  t.mock.method(Math, "random", () => 0);
+test("releases and cancels are retried while a proxy rejects every request", async () => {
   const f = new SessionFixture();
   const h = await f.hold();
   const waiting = f.submit("b");
@@ -44,7 +41,7 @@ test("releases and cancels are retried while a proxy rejects every request", asy
     f.server.respond(() => callError(new ConnectError("no route", Code.NotFound), "http://one:1"));
   }
   const rejected = (): boolean => release.done || f.server.batches.length > before + 10;
-  while (!rejected()) await new Promise((done) => setTimeout(done, 1));
+  await until(rejected);
   assert.equal(other.error?.reason, "INTERNAL");
   assert.ok(!release.done && !waiting.done);
   const responder = (r: ExecuteRequest): ExecuteResponse =>
@@ -56,7 +53,7 @@ test("releases and cancels are retried while a proxy rejects every request", asy
     );
   f.server.respond(responder);
   f.server.respond(responder);
-  while (!release.done || !waiting.done) await new Promise((done) => setTimeout(done, 1));
+  await until(() => release.done && waiting.done);
   assert.equal(release.error, undefined);
   assert.equal(waiting.error?.reason, "CANCELLED");
 });
@@ -140,7 +137,6 @@ for (const deadline of ["leaseMs", "maxHoldMs"]) {
 }
 
 test("an acquire that re-enters an expiring orphan backs off so that the orphan can be released", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
   const f = new SessionFixture();
   const core = new Core(resolveConfig({ endpoints: "one:1" }), { ...nodePlatform(), lookup: undefined });
   t.mock.method(core, "session", () => Promise.resolve(f.session));
@@ -157,7 +153,7 @@ test("an acquire that re-enters an expiring orphan backs off so that the orphan 
   assert.deepEqual(f.server.batches.flatMap(operationKinds), ["acquire", "release", "acquire", "release"]);
   assert.deepEqual(f.session.batcher.pendingOps(), []);
   f.server.respond(() => results(["acquire", granted(2n)]));
-  t.mock.timers.tick(50);
+  await sleep(50);
   assert.equal((await acquired).grantId, 2n);
 });
 
@@ -221,7 +217,6 @@ describe("after STALE_REQUEST for a waiting request", () => {
   for (const abandoned of [false, true]) {
     const variant = abandoned ? " when the acquire was abandoned" : "";
     test(`the grant is released as an orphan after 10 failed streams${variant}`, async (t) => {
-      t.mock.timers.enable({ apis: ["setTimeout"] });
       const f = new SessionFixture();
       const { events, context } = f.session;
       f.restartStream(5n);
@@ -230,13 +225,9 @@ describe("after STALE_REQUEST for a waiting request", () => {
       await settle();
       const orphan = { sessionId: 7n, owner: op.owner!.key, grant: { id: 1n } };
       t.mock.method(events, "readLock", () => Promise.resolve(create(LockSchema, { holders: [orphan] })));
-      t.mock.method(context.transport, "stream", () => {
+      const streams = t.mock.method(context.transport, "stream", () => {
         throw new HoldfastError("RATE_LIMITED");
       });
-      const skipBackoff = async (): Promise<void> => {
-        t.mock.timers.tick(2000); // the maximum backoff
-        await settle();
-      };
       if (abandoned) {
         f.session.batcher.abandon(op);
         f.server.respond(stale);
@@ -246,10 +237,10 @@ describe("after STALE_REQUEST for a waiting request", () => {
       for (let i = 0; i < 10; i++) {
         assert.deepEqual([op.done, released(f)], [abandoned, []]);
         if (!abandoned) f.server.respond(stale);
-        await skipBackoff();
+        await until(() => streams.mock.callCount() > i + 1);
       }
       assert.equal(op.error?.reason, "STALE_REQUEST");
-      await skipBackoff();
+      await sleep(2000);
       assert.deepEqual(released(f), [1n]);
     });
   }

@@ -1,6 +1,6 @@
 /** Session deadlines, renewal, batching and event handling on a virtual clock. */
 import assert from "node:assert/strict";
-import { afterEach, describe, test } from "node:test";
+import { describe, test } from "node:test";
 
 import { create } from "@bufbuild/protobuf";
 
@@ -17,16 +17,8 @@ import {
 } from "../../src/gen/holdfast/v1/types_pb.js";
 import { convertOp } from "../../src/session/requests.js";
 import { CONTROL } from "../../src/transport/policy.js";
-import {
-  closeFixtures,
-  CLUSTER,
-  granted,
-  queued,
-  results,
-  SessionFixture,
-  settle,
-} from "../support/session_fixture.js";
-import "../support/mock_timers.js";
+import { CLUSTER, granted, queued, results, SessionFixture } from "../support/session_fixture.js";
+import { settle, sleep, until } from "../support/virtual_time.js";
 
 const stamp = (index: bigint, timeMs: bigint) => create(StampSchema, { index, timeMs });
 const deadline = (sessionMs: bigint) => create(DeadlinesSchema, { sessionMs });
@@ -34,8 +26,6 @@ const assertNear = (a: number, b: number) => assert.ok(Math.abs(a - b) < 1e-3, `
 /** Returns the kind and request ID of each operation in a batch. */
 const sentOps = (batch: ExecuteRequest | undefined) =>
   (batch?.operations ?? []).map((options) => [options.operation.case, Number(options.operation.value?.requestId)]);
-
-afterEach(closeFixtures);
 
 describe("deadlines", () => {
   test("HF-2.9, HF-11.2: a hold expires at 99% of the TTL minus the margin", async () => {
@@ -112,8 +102,7 @@ describe("deadlines", () => {
     assert.ok(Math.max(...after) <= 3000);
   });
 
-  test("HF-11.7: a renewal attempt times out after 3 s or a sixth of the TTL", async (t) => {
-    t.mock.timers.enable({ apis: ["setTimeout"] });
+  test("HF-11.7: a renewal attempt times out after 3 s or a sixth of the TTL", async () => {
     for (const [ttlMs, timeoutMs, maxTimeoutMs] of [
       [30_000, 3000, 5000],
       [3000, 500, 500],
@@ -123,9 +112,7 @@ describe("deadlines", () => {
       f.submit("b"); // never receives a response
       await settle();
       f.session.start();
-      f.now += 0.4 * ttlMs;
-      t.mock.timers.tick(0.4 * ttlMs);
-      await settle();
+      await sleep(0.4 * ttlMs);
       assert.deepEqual(f.policies.at(-1), { ...CONTROL, sticky: true, background: true, timeoutMs, maxTimeoutMs });
       assert.deepEqual(f.server.acked, [1n]); // renewals acknowledge finished requests too
     }
@@ -168,14 +155,13 @@ describe("session loss", () => {
 });
 
 describe("batches", () => {
-  test("HF-11.7: a retry reuses its request ID", async (t) => {
-    t.mock.method(Math, "random", () => 0);
+  test("HF-11.7: a retry reuses its request ID", async () => {
     const f = new SessionFixture();
     const op = f.submit();
     f.server.respond(() => new HoldfastError("OUTCOME_UNKNOWN"));
     f.server.respond(() => results(["error", create(ErrorSchema, { reason: ErrorReason.NO_QUORUM })]));
     f.server.respond(() => results(["acquire", granted(3n)]));
-    while (!op.done) await new Promise((resolve) => setTimeout(resolve, 1));
+    await until(() => op.done);
     assert.equal(op.hold?.id, 3n);
     assert.deepEqual(
       f.server.batches.map((b) => sentOps(b)),
@@ -265,25 +251,22 @@ describe("batches", () => {
     f.server.respond(rejection(1));
     f.server.respond(() => results(["acquire", granted(1n)]));
     f.server.respond(rejection(0));
-    await settle(20);
+    await settle();
     assert.equal(good.hold?.id, 1n);
     assert.equal(bad.error?.field, "claims[0].name");
     assert.equal(bad.error.message, "claims[0].name: empty segment");
   });
 
-  test("a rate-limited operation waits for the server's retry delay", async (t) => {
+  test("a rate-limited operation waits for the server's retry delay", async () => {
     const f = new SessionFixture();
     f.submit();
     await settle();
-    t.mock.timers.enable({ apis: ["setTimeout"] });
     const retryAfter = { seconds: 3n, nanos: 0 };
     f.server.respond(() => results(["error", create(ErrorSchema, { reason: ErrorReason.RATE_LIMITED, retryAfter })]));
     await settle();
-    t.mock.timers.tick(2999);
-    await settle();
+    await sleep(2999);
     assert.equal(f.server.batches.length, 1);
-    t.mock.timers.tick(751); // the jitter is at most 25%
-    await settle();
+    await sleep(751); // the jitter is at most 25%
     assert.equal(f.server.batches.length, 2);
   });
 });

@@ -6,10 +6,7 @@ import { Core } from "../../src/api/core.js";
 import { resolveConfig } from "../../src/api/options.js";
 import { type Client, createClient, type Lock, type LockInfo } from "../../src/index.js";
 import { nodePlatform } from "../../src/platform/node.js";
-import { eventually, uniqueName } from "./server.js";
-
-/** So long that no session needs a renewal during a test. */
-const TTL_MS = 600_000;
+import { eventually, PATIENT, uniqueName } from "./server.js";
 
 export class CacheFixture {
   now = 0;
@@ -33,10 +30,10 @@ export class CacheFixture {
       cacheHit: () => this.hits++,
       cacheRecall: () => this.recalls++,
     };
-    const config = { endpoints, ttlMs: TTL_MS, logger: { warn: () => undefined } };
+    const config = { endpoints, ...PATIENT, logger: { warn: () => undefined } };
     this.client = new NodeClient(new Core(resolveConfig({ ...config, telemetry }), { ...nodePlatform(), clock: () => this.now }));
     this.other = new NodeClient(new Core(resolveConfig(config), { ...nodePlatform(), clock: () => 0 }));
-    this.reader = createClient({ endpoints });
+    this.reader = createClient(config);
     this.lock = this.client.lock(this.name, { cached: true });
     t.after(() => Promise.all([this.client, this.other, this.reader].map((client) => client.close({ release: true }))));
   }

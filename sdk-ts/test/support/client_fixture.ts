@@ -1,7 +1,7 @@
 /** A complete client on a virtual clock, connected to an in-memory server. */
 import { aborted } from "node:util";
 
-import { createRouterTransport } from "@connectrpc/connect";
+import type { ConnectRouter } from "@connectrpc/connect";
 
 import { NodeClient } from "../../src/api/client.js";
 import { Core } from "../../src/api/core.js";
@@ -10,15 +10,14 @@ import { type ExecuteRequest, type ExecuteResponse, LockService } from "../../sr
 import { SessionEventKind, SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
 import { EndReason, Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
 import type { AcquireOptions, Handle } from "../../src/index.js";
-import { nodePlatform } from "../../src/platform/node.js";
-import type { Platform } from "../../src/platform/platform.js";
-import { CLUSTER, granted, results, settle } from "./session_fixture.js";
+import { routedPlatform } from "./fake_client.js";
+import { CLUSTER, granted, results } from "./session_fixture.js";
+import { settle, SuspendableClock } from "./virtual_time.js";
 
 export type Results = Parameters<typeof results>;
 
 /** A client under test. Its server grants every acquire immediately unless the test overrides it. */
-export class ClientFixture {
-  now = 0;
+export class ClientFixture extends SuspendableClock {
   /** The duration of each successive `OpenSession` call, in milliseconds. */
   readonly openDelays: number[] = [];
   /** Sessions that were closed, and whether they were abandoned. */
@@ -39,7 +38,7 @@ export class ClientFixture {
   readonly #events: object[] = [];
   #wakeStream: () => void = () => undefined;
 
-  readonly #transport = createRouterTransport(({ service }) => {
+  readonly #routes = ({ service }: ConnectRouter): void => {
     service(SessionService, {
       openSession: () => {
         this.now += this.openDelays.shift() ?? 0;
@@ -53,7 +52,7 @@ export class ClientFixture {
       },
       renewSession: () => {
         this.renewals++;
-        const timeMs = 1000n + BigInt(this.now);
+        const timeMs = 1000n + BigInt(Math.floor(this.now));
         return { cluster: CLUSTER, stamp: { index: 1n, timeMs }, deadlines: { sessionMs: timeMs + 3000n } };
       },
       closeSession: ({ sessionId, abandon }) => {
@@ -69,25 +68,16 @@ export class ClientFixture {
         return response;
       },
     });
-  });
-  readonly #platform: Platform = {
-    ...nodePlatform(),
-    clock: () => this.now,
-    lookup: undefined,
-    connect: () => ({
-      transport: () => this.#transport,
-      connected: () => Promise.resolve(),
-      redial: () => undefined,
-      close: () => undefined,
-    }),
   };
   readonly core: Core;
   readonly client: NodeClient;
   readonly warnings: string[] = [];
 
   constructor(options: Partial<ClientOptions> = {}) {
+    super();
+    const platform = { ...routedPlatform(this.#routes), clock: () => this.now };
     const logger = { warn: (message: string) => void this.warnings.push(message) };
-    this.core = new Core(resolveConfig({ endpoints: "one:1", ttlMs: 3000, logger, ...options }), this.#platform);
+    this.core = new Core(resolveConfig({ endpoints: "one:1", ttlMs: 3000, logger, ...options }), platform);
     this.client = new NodeClient(this.core);
     this.warnings.length = 0; // the TTL is short
   }

@@ -1,32 +1,49 @@
-/** A client on the real clock whose RPC handlers are supplied by the test. */
+/** Clients on the virtual clock whose nodes are supplied by the test. */
 import type { TestContext } from "node:test";
 
-import { create } from "@bufbuild/protobuf";
+import { create, toBinary } from "@bufbuild/protobuf";
 import { Code, ConnectError, type ConnectRouter, createRouterTransport } from "@connectrpc/connect";
 
-import { Client } from "../../src/api/client.js";
-import { Core } from "../../src/api/core.js";
-import { resolveConfig } from "../../src/api/options.js";
+import type { NodeClient } from "../../src/api/client.js";
+import { createNodeClient } from "../../src/api/node_client.js";
 import { ErrorReason, ErrorSchema } from "../../src/gen/holdfast/v1/errors_pb.js";
+import type { ClientOptions } from "../../src/index.js";
 import { nodePlatform } from "../../src/platform/node.js";
+import type { Platform } from "../../src/platform/platform.js";
+import { type ScriptedCall, scriptedPlatform } from "../../src/scripted/network.js";
+import { time } from "./virtual_time.js";
 
-export function fakeClient(t: TestContext, routes: (router: ConnectRouter) => void, callTimeoutMs = 10_000): Client {
-  const transport = createRouterTransport(routes);
-  const connect = () => ({
-    transport: () => transport,
-    connected: () => Promise.resolve(),
-    redial: () => undefined,
-    close: () => undefined,
-  });
-  const client = new Client(
-    new Core(resolveConfig({ endpoints: "one:1", callTimeoutMs }), { ...nodePlatform(), lookup: undefined, connect }),
-  );
+/** Registers the RPC handlers of a node. */
+type Routes = (router: ConnectRouter, baseUrl: string) => void;
+
+/** Returns a platform on the virtual clock, whose nodes answer with Connect handlers. */
+export function routedPlatform(routes: Routes): Platform {
+  const scripted = scriptedPlatform(nodePlatform(), time, () => undefined);
+  const connect: Platform["connect"] = (baseUrl) => {
+    const transport = createRouterTransport((router) => routes(router, baseUrl));
+    return { ...scripted.connect(baseUrl), transport: () => transport };
+  };
+  return { ...scripted, connect };
+}
+
+function newClient(t: TestContext, platform: Platform, options: Partial<ClientOptions>): NodeClient {
+  const client = createNodeClient({ endpoints: "one:1", authToken: "", ...options }, () => platform);
   t.after(() => client.close({ release: true }));
   return client;
 }
 
+export function fakeClient(t: TestContext, routes: Routes, options: Partial<ClientOptions> = {}): NodeClient {
+  return newClient(t, routedPlatform(routes), options);
+}
+
+/** Like `fakeClient`, on the scripted network, where a call can also fail to reach its node. */
+export function scriptedClient(t: TestContext, onCall: (call: ScriptedCall) => void, options: Partial<ClientOptions> = {}): NodeClient {
+  return newClient(t, scriptedPlatform(nodePlatform(), time, onCall), options);
+}
+
 export function rejection(reason: ErrorReason, retryAfterSeconds = 0n): ConnectError {
-  return new ConnectError("no", Code.Unavailable, undefined, [
-    { desc: ErrorSchema, value: create(ErrorSchema, { reason, message: "no", retryAfter: { seconds: retryAfterSeconds } }) },
-  ]);
+  const error = new ConnectError("no", Code.Unavailable);
+  const detail = create(ErrorSchema, { reason, message: "no", retryAfter: { seconds: retryAfterSeconds } });
+  error.details.push({ type: ErrorSchema.typeName, value: toBinary(ErrorSchema, detail) });
+  return error;
 }

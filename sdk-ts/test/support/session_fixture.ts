@@ -17,7 +17,6 @@ import {
   CloseSessionResponseSchema,
   EventsResponseSchema,
   OpenSessionResponseSchema,
-  RenewSessionResponseSchema,
   SessionEventKind,
 } from "../../src/gen/holdfast/v1/session_pb.js";
 import { ClusterRefSchema, Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
@@ -29,7 +28,7 @@ import type { CallPolicy } from "../../src/transport/policy.js";
 import { Throttle } from "../../src/transport/throttle.js";
 import type { Timing } from "../../src/transport/transport.js";
 import type { Mode } from "../../src/types.js";
-import "./process_ref.js";
+import { settle, SuspendableClock, time } from "./virtual_time.js";
 
 export const CLUSTER = create(ClusterRefSchema, { clusterId: "c", epoch: 1 });
 
@@ -69,23 +68,16 @@ class ScriptedServer {
     return Promise.resolve(create(GetLockResponseSchema, { lock: { holders, holdersTotal: 9 } }));
   }
 
+  /** Never responds. */
   renewSession(request: { acked: bigint }): Promise<unknown> {
     this.acked.push(request.acked);
-    return Promise.resolve(create(RenewSessionResponseSchema, { cluster: CLUSTER }));
+    return new Promise(() => undefined);
   }
 
   closeSession(request: { abandon: boolean }): Promise<unknown> {
     this.closed.push(request.abandon);
     return Promise.resolve(create(CloseSessionResponseSchema, { cluster: CLUSTER }));
   }
-}
-
-const fixtures = new Set<SessionFixture>();
-
-/** Ends the sessions of all fixtures. Their virtual clocks have stopped, so they would never expire. */
-export function closeFixtures(): void {
-  for (const fixture of fixtures) fixture.session.markLost("closed", "test finished", false);
-  fixtures.clear();
 }
 
 /** Describes the `OpenSession` exchange that created the session. */
@@ -102,9 +94,8 @@ interface FixtureOptions {
 }
 
 /** A session under test. By default it opens at cluster time 1,000 ms with a TTL of 30 s. */
-export class SessionFixture {
+export class SessionFixture extends SuspendableClock {
   readonly start: number;
-  now: number;
   readonly server = new ScriptedServer();
   readonly lost: Hold[] = [];
   readonly warnings: string[] = [];
@@ -113,7 +104,7 @@ export class SessionFixture {
   readonly session: Session;
 
   constructor(options: FixtureOptions = {}) {
-    fixtures.add(this);
+    super();
     this.now = this.start = options.start ?? 1e6;
     const { timeMs = 1000, ttlMs = 30_000 } = options;
     const rttMs = options.rttMs ?? 0;
@@ -143,7 +134,7 @@ export class SessionFixture {
       {
         platform: {
           clock: () => this.now,
-          defer: (fn) => void setImmediate(fn),
+          defer: time.defer,
           connect: () => {
             throw new Error("unexpected call to connect");
           },
@@ -201,11 +192,6 @@ export class SessionFixture {
     const state = { kind: SessionEventKind.STATE, stamp: { index }, cursor: "c" };
     this.session.events.handleEvent(create(EventsResponseSchema, state), true);
   }
-}
-
-/** Runs the event loop for several iterations so that pending work completes. */
-export async function settle(ticks = 8): Promise<void> {
-  for (let i = 0; i < ticks; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
 interface GrantOptions {

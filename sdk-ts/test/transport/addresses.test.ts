@@ -2,22 +2,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { nodePlatform } from "../../src/platform/node.js";
 import { Transport } from "../../src/transport/transport.js";
-import { settle } from "../support/session_fixture.js";
+import { routedPlatform } from "../support/fake_client.js";
+import { settle, sleep } from "../support/virtual_time.js";
 
 test("a failure updates the addresses of a name, and a failed lookup keeps them", async (t) => {
-  let now = 0;
   let answer = ["192.0.2.1", "192.0.2.2"];
   const lookup = t.mock.fn(() => (answer.length > 0 ? Promise.resolve(answer) : Promise.reject(new Error("no answer"))));
-  const transport = new Transport(["http://locks.test", "http://localhost"], { ...nodePlatform(), clock: () => now, lookup }, {}, true);
+  const transport = new Transport(["http://locks.test", "http://localhost"], { ...routedPlatform(() => undefined), lookup }, {}, true);
   t.after(() => transport.close());
   const { addresses } = transport;
   const listed = (): Promise<unknown[]> => Promise.all(addresses.configured.map(async (e) => await e.address?.()));
   await addresses.pending();
   const [failed, working] = addresses.configured;
   const fail = async (next: string[]): Promise<void> => {
-    [answer, now] = [next, now + 1000];
+    answer = next;
+    await sleep(1000);
     for (let i = 0; i < 10; i++) addresses.refresh(failed!);
     await settle();
   };

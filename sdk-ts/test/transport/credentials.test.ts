@@ -1,22 +1,17 @@
 /** Token options (HF-11.14). The conformance suite covers rotation against secured nodes. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { inspect } from "node:util";
 
-import { create, toBinary } from "@bufbuild/protobuf";
-
-import { ErrorReason, ErrorSchema } from "../../src/gen/holdfast/v1/errors_pb.js";
 import { createClient, HoldfastError } from "../../src/index.js";
 import { Credentials } from "../../src/transport/credentials.js";
 import { loadToken } from "../../src/transport/node_credentials.js";
 import { tokenSource } from "../../src/transport/token_source.js";
 import * as web from "../../src/web.js";
 import { PACKAGE } from "../support/server.js";
+import { settle, sleep, time } from "../support/virtual_time.js";
 
 const vectors = JSON.parse(readFileSync(`${PACKAGE}/../conformance/vectors/credentials.json`, "utf8")) as Record<
   "valid_tokens" | "malformed_tokens" | "secrets_as_paths" | "confidential_endpoints" | "exposed_endpoints",
@@ -67,38 +62,17 @@ test("the environment provides defaults", (t) => {
   assert.throws(() => loadToken(), /cannot be combined/);
 });
 
-test("the token follows neither a redirect nor a plaintext leader hint", async (t) => {
-  const requests: string[] = [];
-  const server = createServer(({ url, headers, socket }, response) => {
-    const count = requests.push(`${headers.host}${url} ${headers.authorization}`);
-    const hint = create(ErrorSchema, { reason: ErrorReason.NOT_LEADER, leader: `http://0.0.0.0:${socket.localPort}` });
-    const details = [{ type: ErrorSchema.typeName, value: Buffer.from(toBinary(ErrorSchema, hint)).toString("base64") }];
-    if (count === 1) response.writeHead(307, { location: "/elsewhere" }).end("{}");
-    else if (count === 2) response.writeHead(503).end(JSON.stringify({ code: "unavailable", details }));
-    else response.writeHead(200, { "content-type": "application/proto" }).end();
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  t.after(() => server.close());
-  const host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const client = web.createClient({ endpoints: host, authToken: "s3cret" });
-  t.after(() => client.close({ release: true }));
-  await client.getLock("a");
-  assert.deepEqual(requests, Array(3).fill(`${host}/holdfast.v1.LockService/GetLock Bearer s3cret`));
-});
-
-test("a callback is shared, cached and refreshed in the background", async (t) => {
-  let [now, calls] = [0, 0];
-  t.mock.method(Date, "now", () => now);
-  const keepAlive = setInterval(() => undefined, 1000);
-  t.after(() => clearInterval(keepAlive));
-  const source = tokenSource("authToken", () => ({ token: `t${++calls}`, expiresAt: new Date(now + 100_000) }))!;
+test("a callback is shared, cached and refreshed in the background", async () => {
+  let calls = 0;
+  const source = tokenSource("authToken", () => ({ token: `t${++calls}`, expiresAt: new Date(time.wallNow() + 100_000) }))!;
   const credentials = new Credentials(source);
   const [first, second] = [credentials.ready(), credentials.ready()];
   await first;
   await second;
-  now = 51_000;
-  assert.equal(credentials.ready(), undefined);
-  assert.equal(source.cached(), "t1");
-  await new Promise((resolve) => setTimeout(resolve, 300)); // timers fire in order, so the refresh is done
-  assert.equal(source.cached(), "t2");
+  for (const [ms, next] of [[49_999, "t1"], [1, "t2"]] as const) {
+    await sleep(ms);
+    assert.deepEqual([credentials.ready(), source.cached()], [undefined, "t1"]);
+    await settle();
+    assert.equal(source.cached(), next);
+  }
 });

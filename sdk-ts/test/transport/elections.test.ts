@@ -1,23 +1,19 @@
 /** HF-11.7: a node freezes at 0 ms of virtual time, and the witness reports its own election at 850 ms. */
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, mock, test } from "node:test";
+import { afterEach, beforeEach, test } from "node:test";
 
-import { createRouterTransport } from "@connectrpc/connect";
+import type { ConnectRouter } from "@connectrpc/connect";
 
 import { ClusterService } from "../../src/gen/holdfast/v1/cluster_pb.js";
 import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
 import { SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
-import type { Platform } from "../../src/platform/platform.js";
-import { real } from "../../src/platform/timers.js";
 import { BATCH, type CallPolicy, READ, WAIT } from "../../src/transport/policy.js";
 import { Transport } from "../../src/transport/transport.js";
-import { settle } from "../support/session_fixture.js";
-import "../support/mock_timers.js";
+import { routedPlatform } from "../support/fake_client.js";
+import { sleep, time } from "../support/virtual_time.js";
 
 const [FROZEN, WITNESS, OTHER] = ["http://one:1", "http://two:2", "https://unrelated:3"];
-const STEP_MS = 50;
 
-let now: number;
 /** The leader that FROZEN names in its last response, and how long that response takes. */
 let last: { leader: string; rttMs: number };
 /** Whether FROZEN still responds to polls, as after a leadership transfer. */
@@ -31,73 +27,49 @@ const cluster = (term: bigint, leader = "") => ({ cluster: { clusterId: "c", ter
 const hang = (signal: AbortSignal): Promise<never> =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 
-function serve(baseUrl: string): ReturnType<typeof createRouterTransport> {
-  return createRouterTransport(({ service }) => {
-    service(LockService, {
-      getLock: () => {
-        now += last.rttMs;
-        return cluster(1n, last.leader);
-      },
-      execute: (_, { signal }) => hang(signal),
-    });
-    service(SessionService, {
-      async *events(_, { signal }) {
-        yield await hang(signal);
-      },
-    });
-    service(ClusterService, {
-      awaitLeader: async (_, { signal }) => {
-        if (baseUrl === WITNESS) return await elected.then(() => cluster(2n));
-        confirmationPolls++;
-        return confirms ? cluster(2n, WITNESS) : await hang(signal);
-      },
-    });
+function serve({ service }: ConnectRouter, baseUrl: string): void {
+  service(LockService, {
+    getLock: async () => {
+      await time.sleep(last.rttMs);
+      return cluster(1n, last.leader);
+    },
+    execute: (_, { signal }) => hang(signal),
+  });
+  service(SessionService, {
+    async *events(_, { signal }) {
+      yield await hang(signal);
+    },
+  });
+  service(ClusterService, {
+    awaitLeader: async (_, { signal }) => {
+      if (baseUrl === WITNESS) return await elected.then(() => cluster(2n));
+      confirmationPolls++;
+      return confirms ? cluster(2n, WITNESS) : await hang(signal);
+    },
   });
 }
 
-const platform: Platform = {
-  clock: () => now,
-  defer: (fn) => void setImmediate(fn),
-  connect: (baseUrl) => ({
-    transport: () => serve(baseUrl),
-    connected: () => Promise.resolve(),
-    redial: () => undefined,
-    close: () => undefined,
-  }),
-  createContext: () => ({ get: () => undefined, run: (_, fn) => fn() }),
-};
-
 beforeEach(() => {
-  mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
-  mock.method(real, "monotonicNow", () => now);
-  [now, last, confirms, confirmationPolls] = [0, { leader: "", rttMs: 0 }, false, 0];
+  [last, confirms, confirmationPolls] = [{ leader: "", rttMs: 0 }, false, 0];
   elected = new Promise((resolve) => (elect = resolve));
-  transport = new Transport([FROZEN, WITNESS], platform, {}, true);
+  transport = new Transport([FROZEN, WITNESS], routedPlatform(serve), {}, true);
 });
 
-afterEach(() => {
-  transport.close();
-  mock.reset();
-});
+afterEach(() => transport.close());
 
 /** Starts a call at `startMs`, and returns when and how it ended, or undefined if it was still open at 2 s. */
 async function run(call: () => Promise<unknown>, startMs = 0): Promise<string | undefined> {
   await transport.callOnce({ ...READ, sticky: true }, (s, signal) => s.lock.getLock({}, { signal }));
-  mock.timers.tick(1000); // lets the monitor of that call stop
-  await settle();
+  await sleep(1000); // lets the monitor of that call stop
+  const origin = time.now();
+  void sleep(850).then(elect);
+  await sleep(startMs);
   let ended: string | undefined;
-  for (now = 0; now < 2000; ) {
-    if (now === startMs) {
-      call().then(
-        () => (ended = `moved at ${now}`),
-        () => (ended = `aborted at ${now}`),
-      );
-    }
-    if (now === 850) elect();
-    await settle();
-    now += STEP_MS;
-    mock.timers.tick(STEP_MS);
-  }
+  call().then(
+    () => (ended = `moved at ${time.now() - origin}`),
+    () => (ended = `aborted at ${time.now() - origin}`),
+  );
+  await sleep(2000 - startMs);
   return ended;
 }
 

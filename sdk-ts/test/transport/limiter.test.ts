@@ -1,34 +1,28 @@
-/** Concurrency limits, tested with calls that never complete. */
+/** Concurrency limits, tested with calls that never complete. The clock stands still, and the event loop is real. */
 import assert from "node:assert/strict";
 import { beforeEach, describe, test } from "node:test";
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { createRouterTransport } from "@connectrpc/connect";
-
 import { nodePlatform } from "../../src/platform/node.js";
-import type { ConnectionPool } from "../../src/platform/platform.js";
+import { scriptedPlatform } from "../../src/scripted/network.js";
+import { VirtualTime } from "../../src/scripted/virtual_time.js";
 import type { Call } from "../../src/transport/endpoint.js";
 import { MAX_CONCURRENT_CALLS, MAX_STARTS_PER_TICK } from "../../src/transport/limiter.js";
 import { type CallPolicy, CONTROL, DETACHED, READ, WAIT } from "../../src/transport/policy.js";
 import { Transport } from "../../src/transport/transport.js";
-import "../support/process_ref.js";
 
 const ENDPOINT = "http://one:1";
 const CANCELLED = { reason: "CANCELLED" };
-
-const fakePool: ConnectionPool = {
-  transport: () => createRouterTransport(() => undefined),
-  connected: () => Promise.resolve(),
-  redial: () => undefined,
-  close: () => undefined,
-};
 
 describe("HF-11.12: concurrency limits", () => {
   let started: number;
   let transport: Transport;
   beforeEach(() => {
     started = 0;
-    transport = new Transport([ENDPOINT], { ...nodePlatform(), lookup: undefined, connect: () => fakePool }, {}, true);
+    const time = new VirtualTime();
+    time.install();
+    const platform = scriptedPlatform(nodePlatform(), time, () => undefined);
+    transport = new Transport([ENDPOINT], { ...platform, defer: (fn) => void setImmediate(fn) }, {}, true);
   });
 
   const hang: Call<object> = (_, signal) => {

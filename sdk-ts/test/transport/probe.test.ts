@@ -1,8 +1,8 @@
 /** Detection of a node that accepts calls but never responds, on a virtual clock. */
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, describe, mock, test } from "node:test";
+import { afterEach, beforeEach, describe, test } from "node:test";
 
-import { Code, ConnectError, createRouterTransport } from "@connectrpc/connect";
+import { Code, ConnectError, type ConnectRouter } from "@connectrpc/connect";
 
 import { Client } from "../../src/api/client.js";
 import { Core } from "../../src/api/core.js";
@@ -12,65 +12,40 @@ import { ClusterService } from "../../src/gen/holdfast/v1/cluster_pb.js";
 import { LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
 import { SessionService } from "../../src/gen/holdfast/v1/session_pb.js";
 import { Outcome } from "../../src/gen/holdfast/v1/types_pb.js";
-import type { Platform } from "../../src/platform/platform.js";
 import { BATCH } from "../../src/transport/policy.js";
-import { settle } from "../support/session_fixture.js";
-import "../support/mock_timers.js";
+import { routedPlatform } from "../support/fake_client.js";
+import { elapsed, settle, sleep, time } from "../support/virtual_time.js";
 
 const [ONE, TWO] = ["http://one:1", "http://two:2"];
 
 /** The behaviour of node ONE, where acquires always block. Node TWO responds to every call. */
 let firstNodeState: "frozen" | "healthy" | "draining";
-let now: number;
 let calls: { baseUrl: string; method: string; at: number; signal: AbortSignal }[];
 let nonces: string[];
 let core: Core;
 
-function serve(baseUrl: string): ReturnType<typeof createRouterTransport> {
+function serve({ service }: ConnectRouter, baseUrl: string): void {
   const respond = async <T>(method: string, signal: AbortSignal, response: T): Promise<T> => {
-    calls.push({ baseUrl, method, at: now, signal });
+    calls.push({ baseUrl, method, at: time.now(), signal });
     if (baseUrl === TWO || (firstNodeState === "healthy" && method !== "acquire")) return response;
     if (firstNodeState === "draining" && method !== "acquire") throw new ConnectError("refused", Code.Unavailable);
     return await new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
   };
-  return createRouterTransport(({ service }) => {
-    service(LockService, {
-      getLock: ({ stale }, { signal }) => respond(stale ? "probe" : "read", signal, {}),
-      acquire: ({ nonce }, { signal }) => {
-        nonces.push(nonce);
-        return respond("acquire", signal, { outcome: Outcome.GRANTED, grant: { id: 1n } });
-      },
-    });
-    service(SessionService, { openSession: (_, { signal }) => respond("open", signal, {}) });
-    service(ClusterService, { getStatus: (_, { signal }) => respond("status", signal, {}) });
+  service(LockService, {
+    getLock: ({ stale }, { signal }) => respond(stale ? "probe" : "read", signal, {}),
+    acquire: ({ nonce }, { signal }) => {
+      nonces.push(nonce);
+      return respond("acquire", signal, { outcome: Outcome.GRANTED, grant: { id: 1n } });
+    },
   });
+  service(SessionService, { openSession: (_, { signal }) => respond("open", signal, {}) });
+  service(ClusterService, { getStatus: (_, { signal }) => respond("status", signal, {}) });
 }
-
-const platform: Platform = {
-  clock: () => now,
-  defer: (fn) => void setImmediate(fn),
-  connect: (baseUrl) => ({
-    transport: () => serve(baseUrl),
-    connected: () => Promise.resolve(),
-    redial: () => undefined,
-    close: () => undefined,
-  }),
-  createContext: () => ({ get: () => undefined, run: (_, fn) => fn() }),
-};
 
 function connect(endpoints = [ONE, TWO]): Client {
-  core = new Core(resolveConfig({ endpoints, followLeader: false }), platform);
+  core = new Core(resolveConfig({ endpoints, followLeader: false }), routedPlatform(serve));
   core.clusterCheck.passed = true; // the cluster check (HF-11.13) would be counted as a probe
   return new Client(core);
-}
-
-async function advance(ms: number): Promise<void> {
-  await settle();
-  for (let passed = 0; passed < ms; passed += 100) {
-    now += 100;
-    mock.timers.tick(100);
-    await settle();
-  }
 }
 
 /** Returns an object that reflects the current state of a call. */
@@ -91,7 +66,7 @@ const callTimes = (baseUrl: string, method: string): number[] =>
 async function callAndCancel(call: (signal: AbortSignal) => Promise<unknown>): Promise<string> {
   const controller = new AbortController();
   const result = track(call(controller.signal));
-  await advance(500);
+  await sleep(500);
   controller.abort();
   await settle();
   return result.state;
@@ -103,28 +78,20 @@ function attempt(): Promise<unknown> {
 }
 
 /** Measures how long a new attempt at the frozen node takes to time out. */
-async function measureAttemptTimeout(): Promise<number> {
-  const startedAt = now;
-  const result = track(attempt());
-  while (result.state === "pending") await advance(100);
-  return now - startedAt;
+function measureAttemptTimeout(): Promise<number> {
+  return elapsed(() => assert.rejects(attempt()));
 }
 
 describe("HF-11.7: unresponsive nodes", () => {
   beforeEach(() => {
-    [firstNodeState, now, calls, nonces] = ["frozen", 0, [], []];
-    mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
+    [firstNodeState, calls, nonces] = ["frozen", [], []];
   });
 
-  afterEach(async () => {
-    await core.close({ release: true });
-    await settle();
-    mock.timers.reset();
-  });
+  afterEach(() => core.close({ release: true }));
 
   test("a detached acquire fails over with the same nonce and does not raise timeouts", async () => {
     const result = track(connect().acquireDetached("a"));
-    await advance(4100);
+    await sleep(4100);
     assert.equal(result.state, "resolved");
     assert.deepEqual(callTimes(ONE, "probe"), [1000]);
     assert.deepEqual(nonces, [nonces[0], nonces[0]]);
@@ -133,7 +100,7 @@ describe("HF-11.7: unresponsive nodes", () => {
 
   test("an admin call fails over", async () => {
     const result = track(connect().admin.status());
-    await advance(4100);
+    await sleep(4100);
     assert.equal(result.state, "resolved");
   });
 
@@ -155,7 +122,7 @@ describe("HF-11.7: unresponsive nodes", () => {
     const client = connect([ONE]);
     const result = track(client.acquireDetached("a"));
     await callAndCancel((signal) => client.getLock("a", { signal }));
-    await advance(15_000);
+    await sleep(15_000);
     assert.deepEqual([result.state, callTimes(ONE, "probe"), callTimes(ONE, "acquire")], ["pending", [], [0]]);
   });
 
@@ -164,9 +131,9 @@ describe("HF-11.7: unresponsive nodes", () => {
     track(client.getLock("a"));
     track(client.lock("a").acquire());
     track(client.acquireDetached("a"));
-    await advance(500);
+    await sleep(500);
     await client.close();
-    await advance(2000);
+    await sleep(2000);
     assert.deepEqual(callTimes(ONE, "probe"), []);
   });
 
@@ -174,7 +141,7 @@ describe("HF-11.7: unresponsive nodes", () => {
     firstNodeState = "healthy";
     const client = connect();
     const waits = ["a", "b", "c"].map((name) => track(client.acquireDetached(name)));
-    await advance(25_000);
+    await sleep(25_000);
     assert.deepEqual(callTimes(ONE, "probe"), [1000, 11_000, 21_000]);
     assert.ok(waits.every(({ state }) => state === "pending"));
     assert.equal(nonces.length, 3);
@@ -184,7 +151,7 @@ describe("HF-11.7: unresponsive nodes", () => {
     firstNodeState = "draining";
     const client = connect();
     const result = track(client.acquireDetached("a"));
-    await advance(5000);
+    await sleep(5000);
     await client.getLock("a");
     assert.deepEqual([result.state, nonces.length, callTimes(ONE, "read")], ["pending", 1, []]);
   });
@@ -192,7 +159,7 @@ describe("HF-11.7: unresponsive nodes", () => {
   test("concurrent timeouts double the attempt timeout only once", async () => {
     connect();
     for (let i = 0; i < 3; i++) track(attempt());
-    await advance(3000);
+    await sleep(3000);
     assert.equal(await measureAttemptTimeout(), 6000);
   });
 
@@ -205,23 +172,9 @@ describe("HF-11.7: unresponsive nodes", () => {
     const stream = core.router.seed.stream("data", stallAfterOneMessage, core.lifetime.signal);
     await stream.next();
     const result = track(stream.next());
-    await advance(19_900);
+    await sleep(19_900);
     assert.equal(result.state, "pending");
-    await advance(100);
+    await sleep(100);
     assert.equal(result.state, "UNAVAILABLE");
   });
-});
-
-test("HF-11.7: a probe's timer does not keep the process alive", async () => {
-  [firstNodeState, now, calls, nonces] = ["frozen", 0, [], []];
-  const timers = (): number => process.getActiveResourcesInfo().filter((r) => r === "Timeout").length;
-  const before = timers();
-  await using client = connect();
-  const controller = new AbortController();
-  track(client.getLock("a", { signal: controller.signal }));
-  await settle();
-  controller.abort();
-  await settle();
-  assert.equal(calls.find(({ method }) => method === "probe")?.signal.aborted, false);
-  assert.equal(timers(), before);
 });

@@ -19,7 +19,7 @@ import { AdaptiveTimeout } from "../../src/transport/adaptive_timeout.js";
 import { type Call, parseEndpoint } from "../../src/transport/endpoint.js";
 import { BATCH, type CallPolicy, CONTROL, READ, STREAM, WAIT } from "../../src/transport/policy.js";
 import { type Timing, Transport } from "../../src/transport/transport.js";
-import "../support/process_ref.js";
+import { elapsed, settle, SuspendableClock, time } from "../support/virtual_time.js";
 
 type Handler = (context: HandlerContext) => GetLockResponse | Promise<GetLockResponse>;
 
@@ -45,8 +45,7 @@ const hang: Handler = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 
 /** A transport configured with two fake nodes. */
-class TransportFixture {
-  now = 1e6;
+class TransportFixture extends SuspendableClock {
   readonly urls = ["http://one:1", "http://two:2"] as const;
   readonly handlers = new Map<string, Handler>(this.urls.map((url) => [url, ok()]));
   readonly calls: string[] = [];
@@ -54,7 +53,7 @@ class TransportFixture {
   connecting = Promise.resolve();
   readonly platform: Platform = {
     clock: () => this.now,
-    defer: (fn) => void setImmediate(fn),
+    defer: time.defer,
     connect: (baseUrl) => ({
       transport: (channel: Channel) =>
         createRouterTransport(({ service }) => {
@@ -96,9 +95,6 @@ const hasReason =
   (...reasons: Reason[]) =>
   (e: unknown) =>
     HoldfastError.is(e, ...reasons);
-
-/** Waits until breakers and background probes have processed their results. */
-const nextTick = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("an attempt", () => {
   for (const code of [Code.NotFound, Code.PermissionDenied, Code.Unauthenticated]) {
@@ -151,7 +147,7 @@ describe("an attempt", () => {
       const controller = new AbortController();
       f.handlers.set(f.urls[0], hang);
       const call = f.get(READ, controller.signal);
-      setImmediate(() => controller.abort());
+      void settle().then(() => controller.abort());
       await assert.rejects(call, hasReason("CANCELLED"));
     }
     f.handlers.set(f.urls[0], ok());
@@ -165,7 +161,7 @@ describe("an attempt", () => {
     let connected: () => void = () => undefined;
     f.connecting = new Promise((resolve) => (connected = resolve));
     const call = f.get();
-    await nextTick();
+    await settle();
     assert.deepEqual(f.calls, []);
     f.now += 700;
     connected();
@@ -192,18 +188,15 @@ describe("an attempt", () => {
 });
 
 describe("an overloaded node", () => {
-  const measureTimeout = async (policy: CallPolicy): Promise<number> => {
-    const startedAt = performance.now();
-    await assert.rejects(f.get(policy), hasReason("UNAVAILABLE"));
-    return performance.now() - startedAt;
-  };
+  const measureTimeout = (policy: CallPolicy): Promise<number> =>
+    elapsed(() => assert.rejects(f.get(policy), hasReason("UNAVAILABLE")));
 
   test("timeouts double the attempt timeout up to a cap", async () => {
     f.handlers.set(f.urls[0], hang);
     f.handlers.set(f.urls[1], hang);
     const policy = { ...READ, timeoutMs: 20 };
     // The timeout is shared by all endpoints.
-    for (const min of [20, 40, 80, 80]) assert.ok((await measureTimeout(policy)) >= min - 1);
+    for (const ms of [20, 40, 80, 80]) assert.equal(await measureTimeout(policy), ms);
   });
 
   test("the attempt timeout adapts to response times", () => {
@@ -231,7 +224,7 @@ describe("an overloaded node", () => {
     for (const url of f.urls) f.handlers.set(url, ok());
     await f.get(WAIT);
     for (const url of f.urls) f.handlers.set(url, hang);
-    assert.ok((await measureTimeout(policy)) >= 39);
+    assert.equal(await measureTimeout(policy), 40);
   });
 
   test("renewal and read timeouts are capped to leave time for another endpoint", () => {
@@ -304,8 +297,8 @@ describe("endpoint selection", () => {
     f.transport = f.newTransport([f.urls[0]]);
     f.handlers.set(f.urls[0], ok({ leader: f.urls[1] }));
     const countsAfterTwoCalls = async (): Promise<number[]> => {
-      await f.get().then(nextTick);
-      await f.get().then(nextTick);
+      await f.get().then(settle);
+      await f.get().then(settle);
       return f.callCounts;
     };
     f.handlers.set(f.urls[1], refuseConnection);
@@ -324,7 +317,7 @@ describe("endpoint selection", () => {
     f.transport = f.newTransport([f.urls[0]]);
     f.handlers.set(f.urls[0], ok({ leader: f.urls[1] }));
     f.handlers.set(f.urls[1], (context) => ((probeSignal = context.signal), hang(context)));
-    await f.get().then(nextTick);
+    await f.get().then(settle);
     assert.equal(probeSignal?.aborted, false);
     f.transport.close();
     assert.equal(probeSignal.aborted, true);
@@ -407,7 +400,7 @@ describe("breakers", () => {
     for (let i = 0; i < 20; i++) await assert.rejects(f.get(CONTROL), hasReason("UNAVAILABLE"));
     for (let i = 0; i < 10; i++) {
       await assert.rejects(f.get(), hasReason("UNAVAILABLE"));
-      await nextTick();
+      await settle();
     }
     await assert.rejects(f.get(), hasReason("CIRCUIT_OPEN"));
     const before = f.calls.length;

@@ -5,7 +5,7 @@ import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises"
 
 import { type AcquireOptions, createClient, HoldfastError } from "../../src/index.js";
 import * as web from "../../src/web.js";
-import { Server, uniqueName } from "../support/server.js";
+import { PATIENT, Server, uniqueName } from "../support/server.js";
 
 const SEED = Number(process.env["SEED"] ?? 1);
 const STEPS = 150;
@@ -21,7 +21,7 @@ function seeded(seed: number): (n: number) => number {
 }
 
 test(`no two uses overlap, within a client or across clients (seed ${SEED})`, async () => {
-  const options = { endpoints: server.url, ttlMs: 600_000, callTimeoutMs: 600_000, logger: { warn: () => undefined } };
+  const options = { endpoints: server.url, ...PATIENT, logger: { warn: () => undefined } };
   await using first = createClient(options);
   await using second = createClient(options);
   await using third = web.createClient(options);
@@ -81,7 +81,7 @@ test(`no two uses overlap, within a client or across clients (seed ${SEED})`, as
 for (const [flavor, create] of [["Node", createClient], ["web", web.createClient]] as const) {
   for (const callers of [1, 8]) {
     test(`${callers} callers of the ${flavor} client that only hit let the event loop turn every millisecond`, async () => {
-      await using client = create({ endpoints: server.url });
+      await using client = create({ endpoints: server.url, ...PATIENT });
       const lock = client.lock(uniqueName(), { cached: true });
       let [uses, sinceTurn, longest] = [0, 0, 0];
       const watch = async (): Promise<void> => {

@@ -6,17 +6,15 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
-import { type Client, createClient } from "../../src/index.js";
-import { eventually, Server, uniqueName } from "../support/server.js";
-
-const PROGRAM_TIMEOUT_MS = 60_000;
+import type { Client } from "../../src/index.js";
+import { connectTo, eventually, HANG_MS, PATIENT, Server, uniqueName } from "../support/server.js";
 
 let server: Server;
 let client: Client;
 
 before(async () => {
   server = await Server.start(3);
-  client = createClient({ endpoints: server.urls });
+  client = connectTo(server);
 });
 
 after(async () => {
@@ -29,14 +27,14 @@ async function program(lock: string, body: string, endpoints = server.urls): Pro
   const code = `
     import { setTimeout as sleep } from "node:timers/promises";
     import { createClient } from ${JSON.stringify(new URL("../../src/index.js", import.meta.url))};
-    const options = { endpoints: ${JSON.stringify(endpoints)}, ttlMs: 600_000 };
+    const options = { endpoints: ${JSON.stringify(endpoints)}, ...${JSON.stringify(PATIENT)} };
     const client = createClient(options);
     const name = ${JSON.stringify(lock)};
     const lock = client.lock(name);
     const kept = (globalThis.kept = []); // A handle that is garbage collected causes a warning.
     ${body}`;
   const args = ["--input-type=module", "--eval", code];
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { timeout: PROGRAM_TIMEOUT_MS });
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { timeout: HANG_MS });
   assert.equal(stderr, "");
   return stdout.trim();
 }
@@ -85,7 +83,7 @@ test("pending calls and running scopes keep the process alive", async () => {
     await lock.using({ metadata: "last" }, () => console.log("granted"));`,
   );
   const queued = async () => (await client.getLock(n)).waiters.some((w) => w.metadata === "last");
-  await Promise.race([output, eventually(queued, PROGRAM_TIMEOUT_MS)]);
+  await Promise.race([output, eventually(queued)]);
   await blocker.release();
   assert.equal(await output, `${"CANCELLED\n".repeat(5)}granted`);
 });

@@ -13,6 +13,7 @@ import { ErrorReason, ErrorSchema } from "../../src/gen/holdfast/v1/errors_pb.js
 import { ExecuteResponseSchema, LockService } from "../../src/gen/holdfast/v1/lock_pb.js";
 import { unaryTransport } from "../../src/platform/node_unary.js";
 import { callError, mayHaveApplied } from "../../src/transport/call_error.js";
+import { refusingAddress } from "../support/ports.js";
 
 const MAX_BYTES = 1000;
 const [PROTO, JSON_TYPE] = ["application/proto", "application/json"];
@@ -84,8 +85,8 @@ for (const [name, [expected, handler]] of Object.entries(CASES)) {
   });
 }
 
-test("HF-11.7: a refused connection and an invalid request cannot have taken effect", async () => {
-  const transport = unaryTransport("http://127.0.0.1:9", new http.Agent(), MAX_BYTES);
+test("HF-11.7: a refused connection and an invalid request cannot have taken effect", async (t) => {
+  const transport = unaryTransport(`http://${await refusingAddress(t)}`, new http.Agent(), MAX_BYTES);
   assert.match((await execute(transport)) ?? "", /^UNAVAILABLE network=true .* applied=false$/);
   assert.match((await execute(transport, -1n)) ?? "", /^INVALID_ARGUMENT .* applied=false$/);
 });

@@ -6,19 +6,18 @@ import { aborted } from "node:util";
 
 import { NodeClient } from "../../src/api/client.js";
 import { Core } from "../../src/api/core.js";
-import { GroupLayout, GroupView } from "../../src/api/group_view.js";
+import { GroupView } from "../../src/api/group_view.js";
 import { resolveConfig } from "../../src/api/options.js";
-import { type Client, createClient, type Handle, HoldfastError } from "../../src/index.js";
+import { type Client, type Handle, HoldfastError } from "../../src/index.js";
 import { nodePlatform } from "../../src/platform/node.js";
-import { ClientFixture } from "../support/client_fixture.js";
-import { eventually, Server, uniqueName, waitForWaiters } from "../support/server.js";
+import { connectTo, eventually, PATIENT, Server, uniqueName, waitForWaiters } from "../support/server.js";
 
 let server: Server;
 let admin: Client;
 
 before(async () => {
   server = await Server.start();
-  admin = createClient({ endpoints: server.url });
+  admin = connectTo(server);
 });
 
 after(async () => {
@@ -50,13 +49,13 @@ class TestGroup {
     readonly partitions: number,
   ) {
     t.after(async () => {
-      await Promise.all(this.#members.flatMap(({ client, done }) => [client.close(), done]));
+      await Promise.all(this.#members.flatMap(({ client, done }) => [client.close({ timeoutMs: Infinity }), done]));
       assert.deepEqual(this.#overlaps, []);
     });
   }
 
   join(member = "m"): TestMember {
-    const core = new Core(resolveConfig({ endpoints: server.url }), nodePlatform());
+    const core = new Core(resolveConfig({ endpoints: server.url, ...PATIENT }), nodePlatform());
     const client = new NodeClient(core);
     const owned = new Map<number, Handle>();
     const stop = new AbortController();
@@ -119,7 +118,7 @@ describe("partition groups", { concurrency: true }, () => {
       await sleep(50);
       for (const name of ["members", "parts/0"]) holders.push((await admin.getLock(`${group.name}/${name}`)).holdersTotal);
     };
-    await Promise.all([a.client.close(), a.done]);
+    await Promise.all([a.client.close({ timeoutMs: Infinity }), a.done]);
     assert.deepEqual(holders, [1, 1]);
     await group.shares(0, 1);
     await assert.rejects(a.client.group(group.name, 1).run(() => undefined), { reason: "CLOSED" });
@@ -127,7 +126,7 @@ describe("partition groups", { concurrency: true }, () => {
 
   test("a close in a function waits for the other partitions, but not for the permit", async (t) => {
     const name = uniqueName();
-    const client = createClient({ endpoints: server.url, logger: { warn: () => undefined } });
+    const client = connectTo(server, { logger: { warn: () => undefined } });
     t.after(() => admin.admin.revokeSession(sessionId));
     let [started, closed, sessionId] = [0, false, 0n];
     const done = client.group(name, 2).run(async (partition, handle) => {
@@ -171,10 +170,12 @@ describe("partition groups", { concurrency: true }, () => {
   test("a member polls until a freeze ends", async (t) => {
     const group = new TestGroup(t, 2);
     await admin.admin.freeze(`${group.name}/parts`, "maintenance");
+    const start = performance.now();
     const acquire = t.mock.method(group.join().core, "acquire");
     await eventually(() => acquire.mock.callCount() >= 2);
     await sleep(500);
-    assert.ok(acquire.mock.callCount() <= 6, `${acquire.mock.callCount()} acquires`);
+    const seconds = Math.floor((performance.now() - start) / 1000);
+    assert.ok(acquire.mock.callCount() <= 6 + 2 * seconds, `${acquire.mock.callCount()} acquires in ${seconds} s`);
     assert.equal(group.starts, 0);
     await admin.admin.thaw(`${group.name}/parts`);
     await group.shares(2);
@@ -222,7 +223,7 @@ describe("partition groups", { concurrency: true }, () => {
 });
 
 test("without a logger, the console gets a repeated failure once, and a function's failure but no abort error", async (t) => {
-  await using client = createClient({ endpoints: server.url });
+  await using client = connectTo(server);
   const warn = t.mock.method(console, "warn", () => undefined);
   const listings = t.mock.method(GroupView.prototype, "listPartitions");
   for (const call of [0, 1]) listings.mock.mockImplementationOnce(() => Promise.reject(new HoldfastError("UNAVAILABLE", "injected")), call);
@@ -245,21 +246,4 @@ test("two members divide 1,100 partitions", async (t) => {
   group.join();
   await group.shares(550, 550);
   assert.equal(group.starts, 1650);
-});
-
-test("changes of membership postpone its read by 1 s each, and by 10 s in all", () => {
-  const f = new ClientFixture();
-  const view = new GroupView(f.core, new GroupLayout("g", 1), 1n, new AbortController().signal);
-  for (f.now = 0; f.now < 10_000; f.now += 700) {
-    view.scheduleRead();
-    assert.equal(view.membersDueAt, Math.min(f.now + 1000, 10_000));
-  }
-});
-
-test("only the exact name of a partition's lock identifies it", () => {
-  const layout = new GroupLayout("g", 12);
-  assert.equal(layout.partitionOf("g/parts/11"), 11);
-  for (const name of ["g/parts/12", "g/parts/01", "g/parts/-1", "g/parts/1/x", "g/parts", "g/other/1"]) {
-    assert.equal(layout.partitionOf(name), undefined, name);
-  }
 });

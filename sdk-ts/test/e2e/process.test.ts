@@ -1,4 +1,4 @@
-/** Tests that need separate processes or threads: clean exit, worker threads and SIGSTOP. */
+/** Tests that need separate processes or threads: clean exit and worker threads. */
 import assert from "node:assert/strict";
 import { execFile, fork } from "node:child_process";
 import { once } from "node:events";
@@ -10,11 +10,10 @@ import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 
-import { createClient } from "../src/index.js";
-import { eventually, Server, uniqueName } from "./support/server.js";
+import { connectTo, eventually, HANG_MS, Server } from "../support/server.js";
 
 const run = promisify(execFile);
-const program = (file: string): string => path.join(import.meta.dirname, "programs", file);
+const program = (file: string): string => path.join(import.meta.dirname, "../programs", file);
 
 let server: Server;
 before(async () => (server = await Server.start()));
@@ -22,11 +21,11 @@ after(() => server.stop());
 
 test("HF-11.9: a process exits after closing its clients", async () => {
   const { stdout, stderr } = await run(process.execPath, [program("close_clients.js"), server.url], {
-    timeout: 60_000,
+    timeout: HANG_MS,
   });
   assert.equal(stdout, "done\n");
   assert.equal(stderr, ""); // no leak warnings
-  await using client = createClient({ endpoints: server.url });
+  await using client = connectTo(server);
   assert.equal((await client.getLock("close/a")).holdersTotal, 0);
 });
 
@@ -46,7 +45,7 @@ test("HF-11.9: a process exits after closing a client that is still connecting",
     return listener.terminate();
   });
   const args = [program("close_while_connecting.js"), `http://127.0.0.1:${port}`];
-  const { stdout, stderr } = await run(process.execPath, args, { timeout: 30_000 });
+  const { stdout, stderr } = await run(process.execPath, args, { timeout: HANG_MS });
   assert.deepEqual([stdout, stderr], ["UNAVAILABLE\n", ""]);
 });
 
@@ -59,13 +58,13 @@ test("HF-11.7: a probe of an unresponsive node does not keep the process alive",
     `127.0.0.1:${(unresponsive.address() as AddressInfo).port}`,
     server.url,
   ];
-  const { stdout } = await run(process.execPath, args, { timeout: 30_000 });
-  assert.ok(Number.parseInt(stdout) < 2000, `exit took ${stdout} ms`); // the probe timeout is 3 s
+  const { stdout } = await run(process.execPath, args, { timeout: HANG_MS });
+  assert.equal(stdout, "probing\n");
 });
 
 test("HF-11.9: the web client aborts its streams in Node after a garbage collection", async () => {
   const args = ["--expose-gc", program("close_after_gc.js"), server.url];
-  assert.equal((await run(process.execPath, args, { timeout: 60_000 })).stdout, "CLOSED\n");
+  assert.equal((await run(process.execPath, args, { timeout: HANG_MS })).stdout, "CLOSED\n");
 });
 
 test("worker threads exclude each other", async () => {
@@ -84,22 +83,6 @@ test("worker threads exclude each other", async () => {
     }),
   );
   assert.equal(new Int32Array(memory)[0], 40);
-});
-
-test("HF-11.2: a process paused past its deadline detects the loss on its next check", async () => {
-  const lock = uniqueName();
-  const child = fork(program("paused_holder.js"), [server.url, lock]);
-  const messages: string[] = [];
-  child.on("message", (m) => void messages.push(m as string));
-  await eventually(() => messages.includes("holding"));
-  process.kill(child.pid!, "SIGSTOP");
-  await using client = createClient({ endpoints: server.url });
-  await using next = await client.lock(lock).acquire({ waitMs: 30_000 });
-  process.kill(child.pid!, "SIGCONT");
-  await eventually(() => messages.length >= 2);
-  assert.equal(messages[1], "LOST expired");
-  assert.ok(next.held);
-  await eventually(() => child.exitCode !== null);
 });
 
 test("a test server exits and deletes its data when its parent is killed", async () => {

@@ -3,17 +3,20 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
 
-import { type Client, type ClientOptions, createClient } from "../src/index.js";
-import type { Link } from "../src/testing.js";
-import { eventually, Server, waitForWaiters } from "./support/server.js";
+import { createNodeClient } from "../../src/api/node_client.js";
+import type { Client, ClientOptions } from "../../src/index.js";
+import { nodePlatform } from "../../src/platform/node.js";
+import type { Link } from "../../src/testing.js";
+import { eventually, PATIENT, Server, waitForWaiters } from "../support/server.js";
 
 async function start(
   t: TestContext,
   options: Partial<ClientOptions> = {},
+  clock = () => performance.now(),
 ): Promise<{ server: Server; link: Link; client: Client }> {
   const server = await Server.start();
   const link = server.link();
-  const client = createClient({ ...options, endpoints: link.url });
+  const client = createNodeClient({ ...PATIENT, ...options, endpoints: link.url }, () => ({ ...nodePlatform(), clock }));
   t.after(async () => {
     await link.restore();
     await client.close({ release: true });
@@ -49,16 +52,18 @@ test("advance ends leases and waits, but not the session", async (t) => {
 });
 
 test("a cut puts locks at risk, and loses them when the TTL has passed", async (t) => {
-  const { server, link, client } = await start(t, { ttlMs: 6000 });
+  let skippedMs = 0;
+  const { server, link, client } = await start(t, {}, () => performance.now() + skippedMs);
   const handle = await client.lock("a").acquire();
   await link.cut();
+  skippedMs = PATIENT.ttlMs / 2;
   await eventually(() => handle.atRisk);
   await link.restore();
   await eventually(() => !handle.atRisk);
   await link.cut();
-  await server.advance(6000);
+  await server.advance(PATIENT.ttlMs);
   await server.hold("a");
-  await eventually(() => handle.signal.aborted, 2000); // sooner than the client's own deadline
+  await eventually(() => handle.signal.aborted); // the client's own deadline is beyond the limit for a hang
   await link.restore();
   assert.ok(await client.lock("b").tryAcquire());
 });
