@@ -53,12 +53,11 @@ cases:
   - name: renew extends an implicit session
     clauses: [HF-4.12, HF-2.2]
     steps:
-      - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42","ttl":"2s"} -> ok $a outcome=OUTCOME_GRANTED'
-      - wait 1200ms
-      - 'call Renew {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> ok'
-      - wait 1200ms
-      - server lock orders/42 -> 1 holder
-      - server lock orders/42 within=10s -> no holder
+      - 'call Acquire {"namespace":"NAMESPACE","name":"orders/42","ttl":"6s"} -> ok $a outcome=OUTCOME_GRANTED'
+      - wait 1s
+      - 'call Renew {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> ok $r'
+      - expect $r.grant.deadlines.sessionMs > $a.grant.deadlines.sessionMs
+      - server lock orders/42 -> no holder
       - 'call Release {"grantId":"$a.grant.id","sessionId":"$a.sessionId"} -> SESSION_EXPIRED'
 
   - name: request ID deduplicates an acquire

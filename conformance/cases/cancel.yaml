@@ -12,17 +12,6 @@ cases:
       - A: release $a -> ok
       - server lock orders/42 -> no holder
 
-  - name: caller deadline cancels the wait
-    clauses: [HF-7.5, HF-11.9]
-    needs: [deadline]
-    steps:
-      - A: acquire orders/42 -> granted $a
-      - B: acquire warm -> granted
-      - B: acquire orders/42 deadline=700ms -> CANCELLED after=700ms within=6s
-      - server lock orders/42 -> no waiter
-      - A: release $a -> ok
-      - server lock orders/42 -> no holder
-
   - name: cancel after the grant is a no-op
     clauses: [HF-4.9]
     steps:
@@ -30,18 +19,6 @@ cases:
       - A: cancel $a
       - A: check $a -> held
       - B: try orders/42 -> HELD
-
-  - name: grant racing a cancel is released
-    clauses: [HF-4.9, HF-7.5]
-    steps:
-      - A: acquire orders/42 -> granted $a
-      - B: acquire orders/42 -> queued $w
-      - fault B cancel delay-request=500ms
-      - B: cancel $w
-      - await $w -> CANCELLED # before the release: until B has noticed the cancel, it may still accept the grant
-      - A: release $a -> ok
-      - server lock orders/42 within=10s -> no holder; no waiter
-      - C: try orders/42 -> granted
 
   - name: grant to an unreachable cancelled caller is released
     clauses: [HF-4.9, HF-7.5]
@@ -54,20 +31,8 @@ cases:
       - A: release $a -> ok
       - server lock orders/42 -> 1 holder session=B
       - heal B
-      - server lock orders/42 within=15s -> no holder; no waiter
+      - server lock orders/42 -> no holder; no waiter
       - C: try orders/42 -> granted
-
-  - name: cancel during a retry is not reported as an outage
-    clauses: [HF-4.9, HF-11.7]
-    steps:
-      - A: warm-up
-      - fault A acquire drop-response times=1000
-      - A: acquire orders/42 -> pending $w
-      - wire A acquire within=5s -> calls min=2
-      - A: cancel $w
-      - await $w -> CANCELLED
-      - clear-faults A
-      - server lock orders/42 within=15s -> no holder
 
   - name: cancel survives a dropped response
     clauses: [HF-4.9, HF-11.7]

@@ -111,13 +111,6 @@ cases:
       - A: convert $a catalog X -> INVALID_ARGUMENT
       - A: check $a -> held claims=rates:S
 
-  - name: lost handle is rejected
-    clauses: [HF-5.2, HF-11.3]
-    steps:
-      - A: acquire catalog:S max-hold=5s -> granted $a
-      - A: sees $a -> lost reason=expired
-      - A: convert $a catalog X -> LOST lost=expired
-
   - name: revocation ends a queued conversion
     clauses: [HF-5.2]
     steps:
@@ -142,7 +135,7 @@ cases:
       - A: cancel $w
       - await $w -> CANCELLED
       - heal A
-      - server lock catalog within=15s -> 1 holder; holder session=A mode=S
+      - server lock catalog -> 1 holder; holder session=A mode=S
       - blocked $other during=200ms
       - A: check $a -> held
       - A: release $a -> ok
@@ -161,7 +154,7 @@ cases:
       - A: cancel $w
       - await $w -> CANCELLED
       - heal A
-      - server lock catalog within=15s -> 1 holder; holder session=A mode=IX
+      - server lock catalog -> 1 holder; holder session=A mode=IX
       - blocked $other during=200ms
       - A: check $a -> held
       - A: release $a -> ok

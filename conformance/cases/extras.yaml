@@ -29,10 +29,12 @@ cases:
     clauses: [HF-11.3]
     extra: [fork-exit]
     steps:
-      - A: open ttl=6s
+      - A: open ttl=9s
       - A: acquire orders/42 -> granted $a
       - A: extra fork-exit $a -> row exit=0
-      - never lost $a during=7s
+      - start-timer
+      - wire A keep-alive since=timer within=20s -> calls done=1
+      - A: renew $a -> ok
       - server lock orders/42 -> 1 holder token=$a
 
   - name: 1000 virtual threads contend
@@ -58,7 +60,7 @@ cases:
       - A: acquire orders/42 -> granted $a
       - A: extra abandon -> row acquired=true
       - B: try abandoned -> HELD
-      - server lock abandoned within=15s -> no holder
+      - server lock abandoned -> no holder
       - A: check $a -> held
 
   - name: resigning withdraws a pending campaign
@@ -68,7 +70,7 @@ cases:
       - B: campaign scheduler meta=beta -> granted $b
       - A: extra withdraw -> row campaign=CANCELLED
       - B: resign $b -> ok
-      - server lock scheduler within=5s -> no holder
+      - server lock scheduler -> no holder
 
   - name: block refuses a lazy result
     clauses: [HF-11.36]

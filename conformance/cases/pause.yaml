@@ -17,11 +17,11 @@ cases:
   - name: short pause is tolerated
     clauses: [HF-11.1, HF-11.3]
     steps:
-      - A: open ttl=10s
+      - A: open ttl=30s
       - A: acquire orders/42 -> granted $a
       - pause A for=2s
       - A: check $a -> held
-      - never lost $a during=1s
+      - A: renew $a -> ok
 
   - name: release after resume does not affect the next holder
     clauses: [HF-5.3, HF-11.9]
@@ -44,7 +44,7 @@ cases:
       - A: open ttl=5s
       - A: acquire orders/42 -> granted $a
       - pause A
-      - server sessions within=15s -> no session
+      - server sessions -> no session
       - resume A
       - A: check $a -> lost reason=expired
       - A: acquire orders/42 -> granted $b
@@ -57,7 +57,7 @@ cases:
       - A: acquire orders/42 -> granted $a
       - A: release $a -> ok
       - pause A
-      - server sessions within=15s -> no session
+      - server sessions -> no session
       - A: try orders/42 -> pending $w
       - resume A
       - await $w -> granted $b
@@ -81,7 +81,7 @@ cases:
       - B: open ttl=5s
       - B: acquire orders/42 -> queued $w
       - pause B
-      - server sessions within=15s -> no session session=B
+      - server sessions -> no session session=B
       - A: release $a -> ok
       - resume B
       - await $w -> SESSION_EXPIRED

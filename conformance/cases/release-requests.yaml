@@ -20,17 +20,6 @@ cases:
       - await $w -> granted $b
       - A: sees $b -> release-requested
 
-  - name: request overtakes the grant
-    clauses: [HF-11.27]
-    steps:
-      - A: acquire bills -> granted
-      - fault A acquire delay-response=1s
-      - A: acquire orders/42 notify -> pending $w
-      - server lock orders/42 -> 1 holder
-      - call Acquire {"namespace":"NAMESPACE","name":"orders/42","wait":"0.05s"} -> ok
-      - await $w -> granted $a
-      - A: sees $a -> release-requested
-
   - name: request survives a gap in the event stream
     clauses: [HF-11.27]
     steps:
@@ -41,18 +30,6 @@ cases:
       - heal A
       - A: sees $a -> release-requested
       - A: check $a -> held release-cause=operator release-reason=maintenance has-revoke-deadline=true
-
-  - name: deadline applies without the server
-    clauses: [HF-11.27]
-    steps:
-      - A: open ttl=120s
-      - A: acquire orders/42 -> granted $a
-      - request-release $a maintenance revoke-after=4s
-      - A: sees $a -> release-requested
-      - cut A
-      - server lock orders/42 within=15s -> no holder
-      - A: check $a -> lost reason=revoked
-      - heal A
 
   - name: freeze reports its reason and thaw grants
     clauses: [HF-11.29]

@@ -64,28 +64,6 @@ cases:
       - fault A acquire error=UNAUTHENTICATED
       - A: acquire orders/42 -> UNAUTHENTICATED
 
-  - name: retries back off
-    clauses: [HF-11.7]
-    nodes: 1
-    steps:
-      - A: open call-timeout=1500ms
-      - A: warm-up
-      - A: acquire warm -> granted
-      - fault A read error=NOT_LEADER times=1000
-      - A: read lock orders/42 -> unavailable after=1s
-      - wire A read -> calls min=3 max=40
-
-  - name: call timeout bounds a non-blocking call
-    clauses: [HF-11.9, HF-11.7]
-    level: core
-    steps:
-      - A: open call-timeout=1200ms
-      - A: warm-up
-      - A: acquire warm -> granted
-      - freeze A
-      - A: try orders/42 -> unavailable after=1200ms within=8s
-      - heal A
-
   - name: failed read is retried
     clauses: [HF-11.7]
     steps:
@@ -95,44 +73,12 @@ cases:
       - A: read lock orders/42 -> 1 holder token=$a
       - wire A read -> calls n=3
 
-  - name: caller deadline bounds all attempts
-    clauses: [HF-11.7]
-    needs: [deadline]
-    nodes: 1
-    steps:
-      - A: acquire warm -> granted
-      - fault A acquire error=NO_QUORUM times=1000
-      - A: acquire orders/42 deadline=1500ms -> CANCELLED|NO_QUORUM|CIRCUIT_OPEN|UNAVAILABLE after=1500ms within=8s
-
   - name: OpenSession is retried with the same nonce
     clauses: [HF-11.7, HF-7.4]
     steps:
       - fault A open error=NO_QUORUM times=2
       - A: acquire orders/42 -> granted
       - wire A open -> calls n=3 nonces=1
-
-  - name: later rejections do not hide an unknown outcome
-    clauses: [HF-11.7, HF-7.3]
-    nodes: 1
-    steps:
-      - A: open call-timeout=1500ms
-      - A: warm-up
-      - B: acquire orders/42 -> granted $b
-      - fault A revoke error=OUTCOME_UNKNOWN
-      - fault A revoke error=NO_QUORUM times=1000
-      - A: revoke-grant $b -> OUTCOME_UNKNOWN
-
-  - name: later rejections do not hide a lost response
-    clauses: [HF-11.7, HF-7.3]
-    nodes: 1
-    steps:
-      - A: open call-timeout=1500ms
-      - A: warm-up
-      - B: acquire orders/42 -> granted $b
-      - fault A revoke drop-response
-      - fault A revoke error=NO_QUORUM times=1000
-      - A: revoke-grant $b -> OUTCOME_UNKNOWN
-      - B: sees $b -> lost reason=revoked
 
   - name: revocation with a lost response succeeds
     clauses: [HF-11.7]

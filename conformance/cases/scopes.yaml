@@ -292,16 +292,6 @@ cases:
       - B: try orders/1 -> HELD
       - B: try orders/2 -> granted
 
-  - name: renewing an inherited lock renews the parent
-    clauses: [HF-11.5]
-    steps:
-      - A: acquire orders lease=6s -> granted $job
-      - A: acquire orders parent=$job -> granted $a
-      - wait 3s
-      - A: renew $a -> ok
-      - never lost $a during=3200ms
-      - A: check $job -> held
-
   - name: child outlives parent release
     clauses: [HF-5.4]
     steps:

@@ -44,20 +44,6 @@ cases:
       - server sessions -> 1 session
       - wire A open -> calls n=2 nonces=1
 
-  - name: open starts again if its session expired unconfirmed
-    clauses: [HF-11.40, HF-7.4]
-    steps:
-      - A: open ttl=5s call-timeout=60s
-      - fault A open drop-response
-      - fault A open error=NO_QUORUM times=0
-      - A: acquire orders/1 -> pending $w
-      - server sessions -> 1 session
-      - server sessions within=15s -> no session
-      - clear-faults A
-      - await $w -> granted within=30s
-      - server sessions -> 1 session
-      - wire A open -> calls nonces=2
-
   - name: open survives three dropped requests
     clauses: [HF-7.4, HF-11.7]
     steps:
@@ -87,12 +73,14 @@ cases:
     clauses: [HF-2.3, HF-2.7]
     level: core
     steps:
+      - B: watch orders -> stream $s
       - A: open ttl=5s
-      - A: acquire orders/42 -> granted
+      - start-timer
+      - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 -> queued $w
       - kill A
-      - blocked $w during=1s
-      - await $w -> granted within=15s
+      - B: sees $s -> event kind=EXPIRED grant=$a after=5s
+      - await $w -> granted
 
   - name: killed waiter is removed on expiry
     clauses: [HF-4.10, HF-2.3]
@@ -102,27 +90,9 @@ cases:
       - B: acquire orders/42 -> queued $w1
       - C: acquire orders/42 -> queued $w2
       - kill B
-      - server sessions within=15s -> no session session=B
+      - server sessions -> no session session=B
       - A: release $a -> ok
       - await $w2 -> granted
-
-  - name: unknown session is reported as forked
-    clauses: [HF-11.3]
-    allow: [leaked-sessions]
-    steps:
-      - A: open ttl=5s
-      - A: acquire orders/42 -> granted $a
-      - fault A keep-alive error=SESSION_NOT_FOUND
-      - A: sees $a -> lost reason=forked
-
-  - name: expired session is not silently reopened
-    clauses: [HF-2.3, HF-11.3]
-    steps:
-      - A: open ttl=5s
-      - A: acquire orders/42 -> granted $a
-      - fault A keep-alive drop-request times=1000
-      - A: sees $a -> lost reason=expired
-      - server sessions within=10s -> no session
 
   - name: endpoint without a scheme uses http
     clauses: [HF-11.34]

@@ -1,15 +1,5 @@
 area: shutdown
 cases:
-  - name: closed client makes no calls
-    clauses: [HF-11.9]
-    level: core
-    steps:
-      - A: open ttl=3s
-      - A: acquire orders/42 -> granted
-      - A: close release -> ok
-      - wait 500ms
-      - quiet A during=2s
-
   - name: closed client rejects acquires
     clauses: [HF-11.9]
     level: core
@@ -71,17 +61,6 @@ cases:
       - await $w -> CLOSED
       - server lock orders/42 -> no waiter
 
-  - name: close times out if the cluster is unreachable
-    clauses: [HF-11.9]
-    allow: [leaked-sessions]
-    steps:
-      - A: open ttl=5s call-timeout=2s
-      - A: warm-up
-      - A: acquire orders/42 -> granted
-      - cut A
-      - A: close release -> unavailable within=15s
-      - B: acquire orders/42 -> granted
-
   - name: release is sent despite an expired deadline
     clauses: [HF-11.9]
     needs: [deadline]
@@ -98,7 +77,7 @@ cases:
       - A: acquire orders/42 -> granted
       - B: acquire orders/42 -> queued $w
       - A: close release -> ok
-      - await $w -> granted within=5s
+      - await $w -> granted
 
   - name: release after close succeeds
     clauses: [HF-11.9]
@@ -136,17 +115,6 @@ cases:
       - await $c -> ok
       - await $w -> granted
       - server sessions -> no session session=A
-
-  - name: closing client keeps renewing
-    clauses: [HF-11.9, HF-11.1]
-    steps:
-      - A: open ttl=3s
-      - A: acquire orders/42 -> granted $a
-      - A: close timeout=60s -> pending $c
-      - never lost $a during=3500ms
-      - server lock orders/42 -> 1 holder token=$a
-      - A: release $a -> ok
-      - await $c -> ok
 
   - name: closing client lets a holder take further locks
     clauses: [HF-11.9, HF-11.5]

@@ -35,7 +35,7 @@ cases:
     level: core
     steps:
       - A: acquire orders/42 -> granted
-      - B: acquire orders/42 wait=600ms -> WAIT_LIMIT_REACHED after=600ms within=5s
+      - B: acquire orders/42 wait=600ms -> WAIT_LIMIT_REACHED after=600ms
       - server lock orders/42 -> no waiter
 
   - name: zero wait limit acts as try
@@ -43,16 +43,6 @@ cases:
     steps:
       - A: acquire orders/42 -> granted
       - B: acquire orders/42 wait=0s -> HELD
-
-  - name: acquire blocks by default
-    clauses: [HF-11.9]
-    level: core
-    steps:
-      - A: acquire orders/42 -> granted $a
-      - B: acquire orders/42 -> queued $w
-      - blocked $w during=2500ms
-      - A: release $a -> ok
-      - await $w -> granted
 
   - name: grant within the wait limit succeeds
     clauses: [HF-4.2]

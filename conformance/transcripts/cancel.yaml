@@ -22,3 +22,15 @@ transcripts:
       - A: acquire orders/42 deadline=700ms -> CANCELLED after=700ms
       - expect acquire -> sent $m
       - expect cancel request_id=$m -> sent
+
+  - name: cancel during a retry is not reported as an outage
+    clauses: [HF-4.9, HF-11.7]
+    steps:
+      - on acquire -> reset applied
+      - A: acquire orders/42 -> pending $w
+      - expect acquire -> sent $m
+      - expect acquire request_id=$m -> sent within=1s
+      - A: cancel $w
+      - await $w -> CANCELLED
+      - clear
+      - expect release grant_id=$m -> sent within=5s

@@ -397,9 +397,11 @@ async def execute(job: Job, result: pb.Result) -> str:
     elif kind == "open":
         open_client(args)
     elif kind == "close":
-        loop.call_soon_threadsafe(loop.call_later, CLOSED_CLIENT_RETENTION, forget, args.client)
         options = options_from(args, timeout_ms="timeout")
-        await resolve(clients[args.client].close(release=args.release, **options))
+        try:
+            await resolve(clients[args.client].close(release=args.release, **options))
+        finally:
+            loop.call_soon_threadsafe(loop.call_later, CLOSED_CLIENT_RETENTION, forget, args.client)
     elif kind == "acquire":
         return await (acquire_inside if args.inside else acquire)(job, args)
     elif kind == "revoke":

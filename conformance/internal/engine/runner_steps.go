@@ -108,11 +108,7 @@ func (ex *execution) expectNoEvent(s *scenario.Step) error {
 
 // awaitServerState polls the cluster directly until the expected rows appear.
 func (ex *execution) awaitServerState(s *scenario.Step) error {
-	timeout := ex.scaled(5 * time.Second)
-	if text := s.Opt("within"); text != "" {
-		timeout = ex.scaled(scenario.Duration(text))
-	}
-	ctx, cancel := context.WithTimeout(ex.ctx, timeout)
+	ctx, cancel := context.WithTimeout(ex.ctx, ex.timeout(s.Opts))
 	defer cancel()
 	for {
 		rows, err := ex.serverRows(ctx, s.Args)
@@ -346,11 +342,7 @@ func (ex *execution) disruptActor(a *actor, s *scenario.Step) error {
 // awaitConvergence waits until all nodes are at the same index, and fails if nodes at the same
 // index have different state hashes (HF-10.5).
 func (ex *execution) awaitConvergence(s *scenario.Step) error {
-	timeout := ex.scaled(20 * time.Second)
-	if text := s.Opt("within"); text != "" {
-		timeout = ex.scaled(scenario.Duration(text))
-	}
-	deadline := time.Now().Add(timeout)
+	deadline := time.Now().Add(ex.timeout(s.Opts))
 	for time.Now().Before(deadline) {
 		hashes := map[uint64][]string{}
 		for _, n := range ex.env.Servers.Nodes {
