@@ -13,15 +13,15 @@ conformance-build: build
 .PHONY: conformance-drivers
 conformance-drivers: conformance-build python-setup java-driver ts-driver
 
-# Run the core cases with each SDK, and then the mixed-language run.
+# Run the transcripts with every flavor of each SDK, in virtual time.
 .PHONY: conformance-test
 conformance-test: conformance-drivers
-	$(CONFORMANCE) --level core --nodes min --pairs=false --out .cache/conformance/core
-	$(MIXED_RUN)
+	bin/holdfast-conformance transcripts --sdk $(CONFORMANCE_SDKS)
 
-# Run all other cases with one flavor of each SDK.
+# Run the core cases with every flavor of each SDK, and all other cases with one.
 .PHONY: conformance-e2e
 conformance-e2e: conformance-drivers
+	$(CONFORMANCE) --level core --nodes min --pairs=false --out .cache/conformance/core
 	$(CONFORMANCE) --min-level standard --nodes min --pairs=false --one-flavor --out .cache/conformance/other
 
 # Run all SDKs against one semaphore and one table of dining philosophers while killing leaders, and then as one partition group.
