@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
@@ -149,7 +149,7 @@ func TestOnlyBlockedCallsOutliveSeveralTokens(t *testing.T) {
 			if call.N > 3 {
 				return fakecluster.Fault{}
 			}
-			return fakecluster.Fault{RequestDelay: 2 * time.Second, Err: connect.NewError(connect.CodeUnauthenticated, errors.New("expired"))}
+			return fakecluster.Fault{RequestDelay: 2 * time.Second, Err: connect.NewError(connect.CodeUnauthenticated, "expired")}
 		})
 		_, err := c.GetLock(t.Context(), "a")
 		wantErr(t, err, ErrUnauthenticated)

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
-
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
@@ -102,8 +100,8 @@ func callRemoval[T any](ctx context.Context, c *Client, opts transport.CallOptio
 }
 
 // readStream passes the messages of one stream to handle, until the stream ends or handle returns false.
-func readStream[T any](ctx context.Context, t transport.Target, opts transport.CallOptions,
-	open transport.RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
+func readStream[T any, S transport.Receiver[T]](ctx context.Context, t transport.Target, opts transport.CallOptions,
+	open transport.RPC[S], handle func(*T) bool) error {
 	return publicError(transport.Stream(ctx, t, opts, open, handle))
 }
 

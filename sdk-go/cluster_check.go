@@ -114,7 +114,7 @@ func (c *RPCClient) CheckCluster(ctx context.Context, grace time.Duration) error
 		once := CallOptions{Only: &nodes[i], KeepTrying: func(error) bool { return false }}
 		resp, _ := Call(ctx, c, once, func(ctx context.Context, n Node) (*v1.GetLockResponse, error) {
 			req := &v1.GetLockRequest{Name: transport.ClusterProbeLockName, Stale: true}
-			return holdfastv1connect.NewLockServiceClient(n, n.URL()).GetLock(ctx, req)
+			return holdfastv1connect.NewLockServiceClient(n.Client()).GetLock(ctx, req)
 		})
 		return resp.GetCluster().GetClusterId()
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
@@ -58,14 +58,14 @@ func TestErrorsWithoutDetail(t *testing.T) {
 		connect.CodeUnimplemented:    ErrInternal,
 		connect.CodeUnknown:          ErrInternal,
 	} {
-		if err := callError(connect.NewError(code, errors.New("m"))); !errors.Is(err, want) {
+		if err := callError(connect.NewError(code, "m")); !errors.Is(err, want) {
 			t.Errorf("%v: %v", code, err)
 		}
 	}
 	if !retryable(callError(errors.New("dial: refused"))) {
 		t.Error("a network error is not retryable")
 	}
-	if retryable(callError(connect.NewError(connect.CodeUnimplemented, errors.New("m")))) {
+	if retryable(callError(connect.NewError(connect.CodeUnimplemented, "m"))) {
 		t.Error("CodeUnimplemented is retryable")
 	}
 }

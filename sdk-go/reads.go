@@ -5,9 +5,8 @@ import (
 	"context"
 	"iter"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
@@ -106,7 +105,7 @@ func (c *Client) WatchLocks(ctx context.Context, prefix string, opts ...WatchOpt
 		var at, source *transport.Transport // of the current stream and of the last event
 		for failures := 0; more; {
 			err := readStream(ctx, c.router, transport.CallOptions{},
-				func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.WatchLocksResponse], error) {
+				func(ctx context.Context, svc *transport.Services) (holdfastv1connect.LockServiceWatchLocksClientStream, error) {
 					at = svc.Transport()
 					return svc.Lock().WatchLocks(ctx, req)
 				},

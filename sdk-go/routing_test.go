@@ -3,14 +3,13 @@ package holdfast
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
@@ -150,7 +149,7 @@ func TestRenewalsFailOverAfterRejection(t *testing.T) {
 			f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 				f.Leader = "http://" + first // every response names the rejecting endpoint as leader
 				if call.Host == first {
-					return fakecluster.Fault{Err: connect.NewError(code, errors.New("rejected by proxy"))}
+					return fakecluster.Fault{Err: connect.NewError(code, "rejected by proxy")}
 				}
 				return fakecluster.Fault{}
 			})
@@ -177,7 +176,7 @@ func TestStreamFailsOverAfterRejection(t *testing.T) {
 		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 			first = cmp.Or(first, call.Host)
 			if call.Host == first {
-				return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
+				return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, "rejected by proxy")}
 			}
 			return fakecluster.Fault{}
 		})

@@ -6,6 +6,9 @@ import (
 	"log/slog"
 	"net/http"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
@@ -79,9 +82,14 @@ func ParseEndpoint(endpoint string) (string, error) {
 	return baseURL, publicError(err)
 }
 
-// Node is the connection to one endpoint. Pass it and its URL to the constructor of a generated client.
-// It is safe for concurrent use.
+// Node is the connection to one endpoint. It is safe for concurrent use.
 type Node struct{ node transport.Node }
+
+// Client returns the argument for the constructor of a generated client, such as
+// holdfastv1connect.NewAuthServiceClient. Its calls go through [Node.Do], and accept responses of any size.
+func (n Node) Client() *connect.Client {
+	return connect.NewClient(connecthttp.NewTransport(n, n.URL(), connecthttp.WithReadMaxBytes(0)))
+}
 
 // URL returns the base URL of the endpoint.
 func (n Node) URL() string { return n.node.URL() }
@@ -113,7 +121,7 @@ type CallOptions struct {
 // For a server stream, rpc should receive until the stream ends and return the last message along with
 // any error. It is then responsible for resuming at the right position when it is called again.
 //
-// Errors of rpc, usually of type *connect.Error, are returned unchanged. After a timeout, Call returns
+// Errors of rpc, usually wrapping a *connect.Error, are returned unchanged. After a timeout, Call returns
 // the failure that best explains it, and after a cancellation context.Canceled. Failures in the client
 // itself, such as [ErrRedirectRefused], are of type [*Error].
 //

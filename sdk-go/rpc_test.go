@@ -14,7 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -27,12 +28,12 @@ var withoutLookups = WithTransport(func() http.RoundTripper { return new(http.Tr
 // rejection returns a Connect error that carries the given detail.
 func rejection(t *testing.T, want *v1.Error) error {
 	t.Helper()
-	err := connect.NewError(connect.CodeUnavailable, errors.New("rejected"))
-	detail, detailErr := connect.NewErrorDetail(want)
+	err := connect.NewError(connect.CodeUnavailable, "rejected")
+	detail, detailErr := connectproto.NewErrorDetail(want)
 	if detailErr != nil {
 		t.Fatal(detailErr)
 	}
-	err.AddDetail(detail)
+	err = err.WithDetail(detail)
 	return err
 }
 
@@ -186,9 +187,9 @@ func TestCallRepeatsOnlyWhatIsSafe(t *testing.T) {
 		err        error
 		mayExecute bool
 	}{
-		"refused":   {connect.NewError(connect.CodeUnavailable, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}), false},
+		"refused":   {connect.NewError(connect.CodeUnavailable, "failed").WithCause(&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}), false},
 		"no quorum": {rejection(t, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM}), false},
-		"broken":    {connect.NewError(connect.CodeUnknown, io.ErrUnexpectedEOF), true},
+		"broken":    {connect.NewError(connect.CodeUnknown, io.ErrUnexpectedEOF.Error()).WithCause(io.ErrUnexpectedEOF), true},
 		"unknown":   {rejection(t, &v1.Error{Reason: v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN}), true},
 	} {
 		for _, idempotent := range []bool{false, true} {

@@ -12,7 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
@@ -150,7 +151,7 @@ func TestReleaseIsRetriedAfterProxyRejection(t *testing.T) {
 		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
 		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 			if call.Method == "Execute" {
-				return fakecluster.Fault{Err: connect.NewError(connect.CodeNotFound, errors.New("no route"))}
+				return fakecluster.Fault{Err: connect.NewError(connect.CodeNotFound, "no route")}
 			}
 			return fakecluster.Fault{}
 		})
@@ -175,7 +176,7 @@ func TestRejectionAfterLostResponseCancelsAcquire(t *testing.T) {
 			case call.N == first:
 				return fakecluster.Fault{DropResponse: true}
 			}
-			return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
+			return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, "rejected by proxy")}
 		})
 		time.AfterFunc(time.Minute, func() { f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{} }) })
 		_, err := c.Lock("a").Acquire(t.Context())
@@ -195,8 +196,10 @@ func TestRejectionAfterLostResponseCancelsAcquire(t *testing.T) {
 func TestBatchesUseDedicatedConnections(t *testing.T) {
 	f := newFakeCluster(t)
 	mux := http.NewServeMux()
-	mux.Handle(holdfastv1connect.NewLockServiceHandler(f))
-	mux.Handle(holdfastv1connect.NewSessionServiceHandler(f))
+	services := connect.NewServer()
+	holdfastv1connect.RegisterLockServiceHandler(services, f)
+	holdfastv1connect.RegisterSessionServiceHandler(services, f)
+	connecthttp.Mount(mux, services)
 	var mu sync.Mutex
 	versions, from := map[string]int{}, map[string]string{}
 	batches, open := map[string]int{}, map[string]bool{} // by address

@@ -7,9 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
@@ -187,7 +186,7 @@ func TestSlowConsumerDoesNotTimeOutStream(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, _ *fakeCluster, c *Client) {
 		read := 0
 		err := readStream(t.Context(), c.transport, transport.CallOptions{},
-			func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
+			func(ctx context.Context, svc *transport.Services) (holdfastv1connect.SessionServiceEventsClientStream, error) {
 				return svc.Session().Events(ctx, &v1.EventsRequest{})
 			},
 			func(*v1.EventsResponse) bool {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
@@ -50,7 +50,7 @@ func TestErrorVectors(t *testing.T) {
 		if err := code.UnmarshalText([]byte(c.Code)); err != nil {
 			t.Fatal(err)
 		}
-		var wire error = connect.NewError(code, errors.New("m"))
+		var wire error = connect.NewError(code, "m")
 		if c.Reason != "" {
 			seen[c.Reason] = true
 			wire = fakecluster.WireError(code, &v1.Error{Reason: v1.ErrorReason(v1.ErrorReason_value["ERROR_REASON_"+c.Reason])})

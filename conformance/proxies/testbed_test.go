@@ -16,6 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	"github.com/holdfast-dev/holdfast/conformance/internal/certs"
 	"github.com/holdfast-dev/holdfast/conformance/internal/proc"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
@@ -145,7 +148,7 @@ func (b *testbed) locks(protocol string) holdfastv1connect.LockServiceClient {
 	transport.Protocols.SetHTTP2(protocol == http2)
 	transport.Protocols.SetUnencryptedHTTP2(protocol == http2)
 	b.Cleanup(transport.CloseIdleConnections)
-	return holdfastv1connect.NewLockServiceClient(bearerClient{transport, b.token}, b.url)
+	return holdfastv1connect.NewLockServiceClient(connect.NewClient(connecthttp.NewTransport(bearerClient{transport, b.token}, b.url)))
 }
 
 type bearerClient struct {

@@ -21,7 +21,7 @@ plugins: .bin/protoc-gen-go .bin/protoc-gen-go-vtproto .bin/protoc-gen-connect-g
 	$(BUILD_TOOL) github.com/planetscale/vtprotobuf/cmd/protoc-gen-go-vtproto
 
 .bin/protoc-gen-connect-go: tools/protoc/go.mod tools/protoc/go.sum
-	$(BUILD_TOOL) connectrpc.com/connect/cmd/protoc-gen-connect-go
+	$(BUILD_TOOL) connectrpc.com/connect/v2/cmd/protoc-gen-connect-go
 
 # Pinned in the same module as buf so that their common dependencies compile once.
 .bin/protoc-gen-connect-openapi: tools/buf/go.mod tools/buf/go.sum

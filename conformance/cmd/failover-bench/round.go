@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/driver"
@@ -63,7 +65,7 @@ func (r *round) run(ctx context.Context, results samples) (time.Duration, error)
 			r.endpoints = append(r.endpoints, n.URL)
 		}
 	}
-	locks := holdfastv1connect.NewLockServiceClient(http.DefaultClient, r.endpoints[1])
+	locks := holdfastv1connect.NewLockServiceClient(connect.NewClient(connecthttp.NewTransport(http.DefaultClient, r.endpoints[1])))
 	held, err := locks.Acquire(ctx, &v1.AcquireRequest{Namespace: r.namespace, Name: contended, Ttl: durationpb.New(roundTimeout)})
 	r.check(err)
 	r.startClients(ctx, locks)
@@ -71,7 +73,7 @@ func (r *round) run(ctx context.Context, results samples) (time.Duration, error)
 	r.check(leader.Pause())
 	frozen := time.Now()
 	r.acquireAll(ctx, activeCaller, "free")
-	survivor := holdfastv1connect.NewClusterServiceClient(http.DefaultClient, r.endpoints[1])
+	survivor := holdfastv1connect.NewClusterServiceClient(connect.NewClient(connecthttp.NewTransport(http.DefaultClient, r.endpoints[1])))
 	_, err = survivor.AwaitLeader(ctx, &v1.AwaitLeaderRequest{AfterTerm: held.GetCluster().GetTerm()})
 	r.check(err)
 	elected := time.Now()

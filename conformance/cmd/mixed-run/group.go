@@ -173,7 +173,7 @@ func (g *group) checkBalance(ctx context.Context) error {
 // rankedMembers returns the texts of the permit holders, oldest first.
 func (g *group) rankedMembers(ctx context.Context) ([]string, error) {
 	n := g.cluster.Nodes[slices.IndexFunc(g.cluster.Nodes, func(n *servers.Node) bool { return !n.Exited() })]
-	resp, err := holdfastv1connect.NewLockServiceClient(n.Client, n.URL).
+	resp, err := holdfastv1connect.NewLockServiceClient(n.RPC()).
 		GetLock(ctx, &v1.GetLockRequest{Namespace: namespace, Name: groupName + "/members"})
 	if err != nil {
 		return nil, err

@@ -11,7 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -89,21 +90,22 @@ func (h *History) follow(ctx context.Context, httpClient *http.Client, urls []st
 	defer close(h.done)
 	var once sync.Once
 	for i := 0; ctx.Err() == nil; i++ {
-		client := holdfastv1connect.NewLockServiceClient(httpClient, urls[i%len(urls)])
+		client := holdfastv1connect.NewLockServiceClient(connect.NewClient(
+			connecthttp.NewTransport(httpClient, urls[i%len(urls)], connecthttp.WithReadMaxBytes(0))))
 		attempt, cancel := context.WithCancel(ctx)
 		idleTimer := time.AfterFunc(15*time.Second, cancel) // the server sends a message at least every 10 s
 		stream, err := client.WatchLocks(attempt, &v1.WatchLocksRequest{Namespace: namespace, Cursor: h.cursor})
-		for err == nil && stream.Receive() {
+		for err == nil {
+			var event *v1.WatchLocksResponse
+			if event, err = stream.Receive(); err != nil { // which closes the stream
+				break
+			}
 			idleTimer.Reset(15 * time.Second)
 			if h.needsResync {
 				h.needsResync = !h.resync(attempt, client, namespace)
 			}
-			h.record(stream.Msg())
+			h.record(event)
 			once.Do(func() { close(started) })
-		}
-		if err == nil {
-			err = stream.Err()
-			_ = stream.Close()
 		}
 		cancel()
 		if connect.CodeOf(err) == connect.CodeOutOfRange {

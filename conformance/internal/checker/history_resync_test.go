@@ -2,12 +2,13 @@ package checker
 
 import (
 	"context"
-	"errors"
+	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -19,9 +20,9 @@ type restartedServer struct {
 	index uint64
 }
 
-func (restartedServer) WatchLocks(_ context.Context, r *v1.WatchLocksRequest, s *connect.ServerStream[v1.WatchLocksResponse]) error {
+func (restartedServer) WatchLocks(_ context.Context, r *v1.WatchLocksRequest, s holdfastv1connect.LockServiceWatchLocksServerStream) error {
 	if r.GetCursor() != "" {
-		return connect.NewError(connect.CodeOutOfRange, errors.New("too old"))
+		return connect.NewError(connect.CodeOutOfRange, "too old")
 	}
 	return s.Send(&v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, Cursor: "now"})
 }
@@ -32,7 +33,9 @@ func (r restartedServer) ListLocks(context.Context, *v1.ListLocksRequest) (*v1.L
 
 // WaitForGrant must not block on a grant whose event was lost in a server restart.
 func TestWaitForGrantAfterGap(t *testing.T) {
-	_, handler := holdfastv1connect.NewLockServiceHandler(restartedServer{index: 10})
+	services, handler := connect.NewServer(), http.NewServeMux()
+	holdfastv1connect.RegisterLockServiceHandler(services, restartedServer{index: 10})
+	connecthttp.Mount(handler, services)
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	h, err := Follow(t.Context(), server.Client(), []string{server.URL}, "n")

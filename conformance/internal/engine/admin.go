@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
@@ -58,7 +58,7 @@ func (ex *execution) retryAdmin(do func(context.Context, holdfastv1connect.Admin
 	ctx, cancel := context.WithTimeout(ex.ctx, ex.scaled(defaultTimeout))
 	defer cancel()
 	for retried := false; ; retried = true {
-		err := do(ctx, holdfastv1connect.NewAdminServiceClient(ex.env.Servers.Nodes[0].Client, ex.env.Servers.Nodes[0].URL))
+		err := do(ctx, holdfastv1connect.NewAdminServiceClient(ex.env.Servers.Nodes[0].RPC()))
 		switch code := connect.CodeOf(err); {
 		case err == nil, retried && (code == connect.CodeFailedPrecondition || code == connect.CodeNotFound):
 			return nil

@@ -2,17 +2,16 @@ package engine
 
 import (
 	"context"
-	"errors"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
 func TestRetryAdmin(t *testing.T) {
-	code := func(c connect.Code) error { return connect.NewError(c, errors.New("injected")) }
+	code := func(c connect.Code) error { return connect.NewError(c, "injected") }
 	unavailable, ended := code(connect.CodeUnavailable), code(connect.CodeFailedPrecondition)
 	for name, c := range map[string]struct {
 		responses []error

@@ -238,7 +238,7 @@ func (ex *execution) catchUp() error {
 
 // acquireBarrier acquires and releases a lock that no case uses.
 func acquireBarrier(ctx context.Context, n *servers.Node, namespace string) (*v1.AcquireResponse, error) {
-	c := holdfastv1connect.NewLockServiceClient(n.Client, n.URL)
+	c := holdfastv1connect.NewLockServiceClient(n.RPC())
 	resp, err := c.Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "conformance/end", Ttl: durationpb.New(time.Second)})
 	if err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 
 // lockRows reads a lock directly from a node and returns it in the row format of PROTOCOL.md.
 func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*pb.Row, error) {
-	resp, err := holdfastv1connect.NewLockServiceClient(n.Client, n.URL).
+	resp, err := holdfastv1connect.NewLockServiceClient(n.RPC()).
 		GetLock(ctx, &v1.GetLockRequest{Name: name, Namespace: namespace})
 	if err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func lockRows(ctx context.Context, n *servers.Node, namespace, name string) ([]*
 }
 
 func sessionRows(ctx context.Context, n *servers.Node, namespace string) ([]*pb.Row, error) {
-	resp, err := holdfastv1connect.NewSessionServiceClient(n.Client, n.URL).
+	resp, err := holdfastv1connect.NewSessionServiceClient(n.RPC()).
 		ListSessions(ctx, &v1.ListSessionsRequest{Namespace: namespace, PageSize: 1000})
 	if err != nil {
 		return nil, err

@@ -12,7 +12,9 @@ import (
 	"slices"
 	"strconv"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -61,13 +63,13 @@ func (ep *endpoint) redirectTarget(response *http.Response, body []byte) string 
 
 // injectedError builds the error that a rule returns to the client.
 func (ep *endpoint) injectedError(r *Rule) error {
-	e := connect.NewError(injectableCodes[r.Reason], errors.New("injected by the conformance runner"))
+	e := connect.NewError(injectableCodes[r.Reason], "injected by the conformance runner")
 	if _, ok := v1.ErrorReason_value["ERROR_REASON_"+r.Reason]; !ok {
 		return e
 	}
-	detail, err := connect.NewErrorDetail(ep.injectedDetail(r))
+	detail, err := connectproto.NewErrorDetail(ep.injectedDetail(r))
 	if err == nil {
-		e.AddDetail(detail)
+		e = e.WithDetail(detail)
 	}
 	return e
 }
@@ -84,10 +86,11 @@ func (ep *endpoint) injectedDetail(r *Rule) *v1.Error {
 // failOperations serves an Execute call. Operations that match the rule get its error as their result,
 // and the node executes the others.
 func (ep *endpoint) failOperations(w http.ResponseWriter, r *http.Request, raw []byte, rule *Rule) {
-	backend := holdfastv1connect.NewLockServiceClient(&http.Client{Transport: ep.transport}, ep.backend)
+	backend := holdfastv1connect.NewLockServiceClient(connect.NewClient(
+		connecthttp.NewTransport(&http.Client{Transport: ep.transport}, ep.backend)))
 	failed := &v1.OperationResult{Result: &v1.OperationResult_Error{Error: ep.injectedDetail(rule)}}
 	r.Body = io.NopCloser(bytes.NewReader(raw))
-	connect.NewUnaryHandlerSimple(r.URL.Path, func(ctx context.Context, req *v1.ExecuteRequest) (resp *v1.ExecuteResponse, err error) {
+	execute := func(ctx context.Context, req *v1.ExecuteRequest) (resp *v1.ExecuteResponse, err error) {
 		ops, rest := opsOf("Execute", req), &v1.ExecuteRequest{SessionId: req.GetSessionId(), Acked: req.GetAcked()}
 		for i, op := range ops {
 			if op.Kind != rule.Op {
@@ -97,7 +100,7 @@ func (ep *endpoint) failOperations(w http.ResponseWriter, r *http.Request, raw [
 		resp = new(v1.ExecuteResponse)
 		if len(rest.GetOperations()) > 0 {
 			if resp, err = backend.Execute(ctx, rest); err != nil {
-				return nil, err
+				return nil, relayed(err)
 			}
 			resp.Cluster.Leader = "" // the client must not bypass the proxy
 		}
@@ -107,7 +110,34 @@ func (ep *endpoint) failOperations(w http.ResponseWriter, r *http.Request, raw [
 			}
 		}
 		return resp, nil
-	}).ServeHTTP(w, r)
+	}
+	services, mux := connect.NewServer(), http.NewServeMux()
+	holdfastv1connect.RegisterLockServiceHandler(services, executor{execute: execute})
+	connecthttp.Mount(mux, services)
+	mux.ServeHTTP(w, r)
+}
+
+// executor is a LockService with only the Execute method.
+type executor struct {
+	holdfastv1connect.UnimplementedLockServiceHandler
+	execute func(context.Context, *v1.ExecuteRequest) (*v1.ExecuteResponse, error)
+}
+
+func (e executor) Execute(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+	return e.execute(ctx, req)
+}
+
+// relayed copies the error of a node, which Connect would otherwise replace with "internal".
+func relayed(err error) error {
+	remote, ok := errors.AsType[*connect.Error](err)
+	if !ok {
+		return err
+	}
+	own := connect.NewError(remote.Code(), remote.Message())
+	for _, detail := range remote.Details() {
+		own = own.WithDetail(detail)
+	}
+	return own
 }
 
 // refused reports whether a unary response has the code unauthenticated or permission_denied.

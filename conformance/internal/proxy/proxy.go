@@ -19,7 +19,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -38,7 +38,7 @@ type endpoint struct {
 	streams   *gate // applies to streaming responses only
 	server    *http.Server
 	transport *http.Transport
-	errors    *connect.ErrorWriter
+	errors    *connecthttp.ErrorWriter
 }
 
 func newEndpoint(l *Link, node, backend string, backendTLS *tls.Config) (*endpoint, error) {
@@ -53,7 +53,7 @@ func newEndpoint(l *Link, node, backend string, backendTLS *tls.Config) (*endpoi
 		return nil, err
 	}
 	ep := &endpoint{link: l, node: node, backend: backend, gate: newGate(), streams: newGate(),
-		url: l.urlAt(host, inner), address: inner.Addr().(*net.TCPAddr).IP.String(), errors: connect.NewErrorWriter()}
+		url: l.urlAt(host, inner), address: inner.Addr().(*net.TCPAddr).IP.String(), errors: connecthttp.NewErrorWriter()}
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
 	protocols.SetHTTP2(true)

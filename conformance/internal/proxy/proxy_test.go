@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,7 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+	"connectrpc.com/connect/v2/connectproto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -25,9 +28,9 @@ type fakeNode struct {
 }
 
 func (n *fakeNode) Release(context.Context, *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
-	notLeader := connect.NewError(connect.CodeUnavailable, errors.New("not the leader"))
-	detail, err := connect.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_LEADER, Leader: n.url})
-	notLeader.AddDetail(detail)
+	notLeader := connect.NewError(connect.CodeUnavailable, "not the leader")
+	detail, err := connectproto.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NOT_LEADER, Leader: n.url})
+	notLeader = notLeader.WithDetail(detail)
 	return nil, cmp.Or(err, error(notLeader))
 }
 
@@ -41,7 +44,7 @@ func (n *fakeNode) Execute(_ context.Context, r *v1.ExecuteRequest) (*v1.Execute
 	return out, nil
 }
 
-func (n *fakeNode) WatchLocks(_ context.Context, _ *v1.WatchLocksRequest, s *connect.ServerStream[v1.WatchLocksResponse]) error {
+func (n *fakeNode) WatchLocks(_ context.Context, _ *v1.WatchLocksRequest, s holdfastv1connect.LockServiceWatchLocksServerStream) error {
 	for _, k := range []v1.LockEventKind{v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, v1.LockEventKind_LOCK_EVENT_KIND_GRANTED} {
 		if err := s.Send(&v1.WatchLocksResponse{Kind: k}); err != nil {
 			return err
@@ -51,15 +54,17 @@ func (n *fakeNode) WatchLocks(_ context.Context, _ *v1.WatchLocksRequest, s *con
 }
 
 // protocols lists the wire formats that an SDK may use.
-var protocols = map[string][]connect.ClientOption{
-	"connect": nil, "connect json": {connect.WithProtoJSON()}, "grpc": {connect.WithGRPC()}, "grpc-web": {connect.WithGRPCWeb()},
-	"gzip": {connect.WithSendGzip()},
+var protocols = map[string][]connecthttp.Option{
+	"connect": nil, "connect json": {connecthttp.WithProtoJSON()}, "grpc": {connecthttp.WithGRPC()}, "grpc-web": {connecthttp.WithGRPCWeb()},
+	"gzip": {connecthttp.WithSendGzip()},
 }
 
-func setup(t *testing.T, options []connect.ClientOption) (*fakeNode, *Link, holdfastv1connect.LockServiceClient) {
+func setup(t *testing.T, options []connecthttp.Option) (*fakeNode, *Link, holdfastv1connect.LockServiceClient) {
 	t.Helper()
 	n := &fakeNode{}
-	_, handler := holdfastv1connect.NewLockServiceHandler(n)
+	services, handler := connect.NewServer(), http.NewServeMux()
+	holdfastv1connect.RegisterLockServiceHandler(services, n)
+	connecthttp.Mount(handler, services)
 	serverProtocols := &http.Protocols{}
 	serverProtocols.SetHTTP1(true)
 	serverProtocols.SetUnencryptedHTTP2(true)
@@ -76,7 +81,7 @@ func setup(t *testing.T, options []connect.ClientOption) (*fakeNode, *Link, hold
 	h2 := &http.Protocols{}
 	h2.SetUnencryptedHTTP2(true)
 	httpClient := &http.Client{Transport: &http.Transport{Protocols: h2}}
-	return n, l, holdfastv1connect.NewLockServiceClient(httpClient, l.URL("n1"), options...)
+	return n, l, holdfastv1connect.NewLockServiceClient(connect.NewClient(connecthttp.NewTransport(httpClient, l.URL("n1"), options...)))
 }
 
 func acquire() *v1.ExecuteRequest {
@@ -104,11 +109,12 @@ func TestForwardsAndTracesEveryProtocol(t *testing.T) {
 				t.Fatal(err)
 			}
 			events := 0
-			for stream.Receive() {
+			_, end := stream.Receive()
+			for ; end == nil; _, end = stream.Receive() {
 				events++
 			}
-			if err := stream.Close(); err != nil || stream.Err() != nil || events != 2 {
-				t.Errorf("got %d events, want 2 (stream error: %v, close error: %v)", events, stream.Err(), err)
+			if err := stream.Close(); err != nil || !errors.Is(end, io.EOF) || events != 2 {
+				t.Errorf("got %d events, want 2 (stream error: %v, close error: %v)", events, end, err)
 			}
 		})
 	}
@@ -170,7 +176,7 @@ func assertRedirect(t *testing.T, protocol string, err error, url string) {
 	if !errors.As(err, &e) || len(e.Details()) != 1 {
 		t.Fatalf("%s: got %v, want an error with one detail", protocol, err)
 	}
-	detail, err := e.Details()[0].Value()
+	detail, err := connectproto.UnmarshalErrorDetail(e.Details()[0])
 	if msg, ok := detail.(*v1.Error); err != nil || !ok || msg.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_LEADER ||
 		msg.GetLeader() != url {
 		t.Errorf("%s: detail = %v, %v; want NOT_LEADER with the proxy's address", protocol, detail, err)
@@ -185,8 +191,8 @@ func TestStreamFaults(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		stream.Receive()
-		return errors.Join(stream.Err(), stream.Close())
+		_, err = stream.Receive()
+		return errors.Join(err, stream.Close())
 	}
 	l.Add(Rule{Op: "watch", Action: "drop-response", Times: 1})
 	if watch() == nil {
@@ -229,7 +235,10 @@ func TestFreezeStreamsAllowsUnaryCalls(t *testing.T) {
 			received := make(chan bool)
 			go func() {
 				stream, err := client.WatchLocks(t.Context(), &v1.WatchLocksRequest{})
-				received <- err == nil && stream.Receive()
+				if err == nil {
+					_, err = stream.Receive()
+				}
+				received <- err == nil
 			}()
 			if _, err := client.Execute(t.Context(), acquire()); err != nil {
 				t.Error(err)

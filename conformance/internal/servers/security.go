@@ -81,7 +81,7 @@ func (s *Security) configure(n *Node, dir string) error {
 
 // Auth returns the administrator's AuthService client.
 func (c *Cluster) Auth() holdfastv1connect.AuthServiceClient {
-	return holdfastv1connect.NewAuthServiceClient(c.Nodes[0].Client, c.Nodes[0].URL)
+	return holdfastv1connect.NewAuthServiceClient(c.Nodes[0].RPC())
 }
 
 // SetPolicy replaces one owner's part of the policy, so that concurrent cases can share a cluster.

@@ -18,6 +18,9 @@ import (
 	"syscall"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	"github.com/holdfast-dev/holdfast/conformance/internal/proc"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -52,6 +55,11 @@ type Node struct {
 	argv    []string
 	process *proc.Process
 	paused  bool
+}
+
+// RPC returns the argument for the constructor of a generated client. It accepts responses of any size.
+func (n *Node) RPC() *connect.Client {
+	return connect.NewClient(connecthttp.NewTransport(n.Client, n.URL, connecthttp.WithReadMaxBytes(0)))
 }
 
 // External returns a cluster for an already running server, which the runner cannot disrupt.
@@ -191,7 +199,7 @@ func (c *Cluster) Node(name string) *Node {
 func (n *Node) Status(ctx context.Context) (*v1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return holdfastv1connect.NewClusterServiceClient(n.Client, n.URL).GetStatus(ctx, &v1.GetStatusRequest{})
+	return holdfastv1connect.NewClusterServiceClient(n.RPC()).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
 // waitReady blocks until every node is a healthy voter.
@@ -268,7 +276,7 @@ func (c *Cluster) Transfer(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = holdfastv1connect.NewClusterServiceClient(from.Client, from.URL).
+	_, err = holdfastv1connect.NewClusterServiceClient(from.RPC()).
 		TransferLeadership(ctx, &v1.TransferLeadershipRequest{})
 	if err != nil {
 		return err

@@ -59,7 +59,7 @@ func (c *Cluster) restartSharded(name, flag, value string) error {
 
 // Namespaces returns the administrator's NamespaceService client.
 func (c *Cluster) Namespaces() holdfastv1connect.NamespaceServiceClient {
-	return holdfastv1connect.NewNamespaceServiceClient(c.Nodes[0].Client, c.Nodes[0].URL)
+	return holdfastv1connect.NewNamespaceServiceClient(c.Nodes[0].RPC())
 }
 
 // AllNodes returns the nodes that may serve a namespace, including that of the cluster added by Shard.

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/wire"
@@ -85,7 +87,7 @@ func (d *fakeDriver) execute(c *pb.Command) *pb.Result {
 		return &pb.Result{Driver: &pb.Driver{Sdk: "fake", Version: "1", Flavors: []string{"sync"}}}
 	case *pb.Command_Open:
 		url := a.Open.GetEndpoints()[0]
-		s, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, url).OpenSession(context.Background(),
+		s, err := holdfastv1connect.NewSessionServiceClient(connect.NewClient(connecthttp.NewTransport(http.DefaultClient, url))).OpenSession(context.Background(),
 			&v1.OpenSessionRequest{Namespace: a.Open.GetNamespace()})
 		d.clients[a.Open.GetClient()] = &fakeClient{url: url, session: s.GetSessionId()}
 		return resultOf(err)
@@ -129,7 +131,7 @@ func (d *fakeDriver) acquire(a *pb.Acquire) *pb.Result {
 		h.grant = &v1.Grant{Id: 1 << 40, Token: 1 << 40}
 	} else {
 		d.mu.Unlock()
-		r, err := holdfastv1connect.NewLockServiceClient(http.DefaultClient, c.url).Acquire(context.Background(), q)
+		r, err := holdfastv1connect.NewLockServiceClient(connect.NewClient(connecthttp.NewTransport(http.DefaultClient, c.url))).Acquire(context.Background(), q)
 		d.mu.Lock()
 		if err != nil {
 			return resultOf(err)
@@ -157,7 +159,7 @@ func (d *fakeDriver) release(h *fakeHandle) *pb.Result {
 	if d.bug == "fabricated grant" {
 		return &pb.Result{Handle: d.handleState(h)}
 	}
-	_, err := holdfastv1connect.NewLockServiceClient(http.DefaultClient, h.client.url).Release(context.Background(),
+	_, err := holdfastv1connect.NewLockServiceClient(connect.NewClient(connecthttp.NewTransport(http.DefaultClient, h.client.url))).Release(context.Background(),
 		&v1.ReleaseRequest{GrantId: h.grant.GetId(), SessionId: h.client.session, RequestId: h.client.request})
 	r := resultOf(err)
 	r.Handle = d.handleState(h)
@@ -168,7 +170,7 @@ func (d *fakeDriver) close(c *fakeClient) *pb.Result {
 	for _, h := range d.handles {
 		h.released = h.released || h.client == c
 	}
-	service := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, c.url)
+	service := holdfastv1connect.NewSessionServiceClient(connect.NewClient(connecthttp.NewTransport(http.DefaultClient, c.url)))
 	switch d.bug {
 	case "leaked session":
 		return &pb.Result{}

@@ -13,7 +13,8 @@ import (
 	"sync"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 	"github.com/holdfast-dev/holdfast/conformance/internal/servers"
@@ -166,7 +167,7 @@ type fakeServer struct {
 	barrier chan *v1.WatchLocksResponse
 }
 
-func (s *fakeServer) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, stream *connect.ServerStream[v1.WatchLocksResponse]) error {
+func (s *fakeServer) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, stream holdfastv1connect.LockServiceWatchLocksServerStream) error {
 	for _, e := range append([]*v1.WatchLocksResponse{{Kind: v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS}}, s.events...) {
 		if err := stream.Send(e); err != nil {
 			return err
@@ -213,8 +214,10 @@ func TestInvariantsDetectServerBugs(t *testing.T) {
 	} {
 		s := &fakeServer{events: c.events, barrier: make(chan *v1.WatchLocksResponse, 1)}
 		mux := http.NewServeMux()
-		mux.Handle(holdfastv1connect.NewLockServiceHandler(s))
-		mux.Handle(holdfastv1connect.NewSessionServiceHandler(s))
+		services := connect.NewServer()
+		holdfastv1connect.RegisterLockServiceHandler(services, s)
+		holdfastv1connect.RegisterSessionServiceHandler(services, s)
+		connecthttp.Mount(mux, services)
 		srv := httptest.NewServer(mux)
 		r, got := runSteps(t, srv.URL, "", 1, nil, "start-timer")
 		srv.CloseClientConnections()

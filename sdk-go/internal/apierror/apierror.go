@@ -11,7 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -142,7 +143,7 @@ func From(err error) *Error {
 		return out
 	}
 	for _, d := range ce.Details() {
-		if m, err := d.Value(); err == nil {
+		if m, err := connectproto.UnmarshalErrorDetail(d); err == nil {
 			if e, ok := m.(*v1.Error); ok && e.GetReason() != v1.ErrorReason_ERROR_REASON_UNSPECIFIED {
 				return FromProto(e)
 			}

@@ -30,7 +30,7 @@ func TestTimeoutInQueueDoesNotCountAgainstNode(t *testing.T) {
 	execute := func(timeout time.Duration) error {
 		_, _, err := transport.Once(t.Context(), tr, transport.CallOptions{Pool: transport.BatchPool, Timeout: timeout},
 			func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
-				return svc.Execute(ctx, &v1.ExecuteRequest{})
+				return svc.Lock().Execute(ctx, &v1.ExecuteRequest{})
 			})
 		return err
 	}

@@ -17,7 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -142,9 +143,11 @@ func (f *Cluster) Serve(host string) {
 		return
 	}
 	mux := http.NewServeMux()
-	mux.Handle(holdfastv1connect.NewLockServiceHandler(f))
-	mux.Handle(holdfastv1connect.NewSessionServiceHandler(f))
-	mux.Handle(holdfastv1connect.NewClusterServiceHandler(f))
+	services := connect.NewServer()
+	holdfastv1connect.RegisterLockServiceHandler(services, f)
+	holdfastv1connect.RegisterSessionServiceHandler(services, f)
+	holdfastv1connect.RegisterClusterServiceHandler(services, f)
+	connecthttp.Mount(mux, services)
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		f.serveWithFaults(host, mux, w, r)
@@ -230,7 +233,7 @@ func (f *Cluster) serveWithFaults(host string, mux http.Handler, w http.Response
 		panic(http.ErrAbortHandler)
 	case ft.Err != nil:
 		_, _ = io.Copy(io.Discard, r.Body) // otherwise the client may see a write error instead
-		_ = connect.NewErrorWriter().Write(w, r, ft.Err)
+		_ = connecthttp.NewErrorWriter().Write(w, r, ft.Err)
 		return
 	case !ft.DropResponse && ft.ResponseDelay == 0 && ft.DisconnectAfter == 0 && ft.Body == nil:
 		mux.ServeHTTP(w, r)
@@ -404,7 +407,7 @@ func (f *Cluster) CloseSession(_ context.Context, r *v1.CloseSessionRequest) (*v
 	return &v1.CloseSessionResponse{Stamp: stamp, Cluster: f.ref()}, nil
 }
 
-func (f *Cluster) Events(ctx context.Context, r *v1.EventsRequest, out *connect.ServerStream[v1.EventsResponse]) error {
+func (f *Cluster) Events(ctx context.Context, r *v1.EventsRequest, out holdfastv1connect.SessionServiceEventsServerStream) error {
 	f.Mu.Lock()
 	s := f.Sessions[r.GetSessionId()]
 	next := 0
@@ -457,7 +460,7 @@ func (f *Cluster) Events(ctx context.Context, r *v1.EventsRequest, out *connect.
 		case <-f.EndStream:
 			return nil
 		case <-breaks:
-			return connect.NewError(connect.CodeUnavailable, errors.New("stream broken"))
+			return connect.NewError(connect.CodeUnavailable, "stream broken")
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -1,10 +1,10 @@
 package fakecluster
 
 import (
-	"errors"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -193,9 +193,9 @@ func (f *Cluster) BreakStreams() {
 
 // WireError returns a Connect error with e as its detail, as the real server does.
 func WireError(code connect.Code, e *v1.Error) error {
-	ce := connect.NewError(code, errors.New(e.GetMessage()))
-	if d, err := connect.NewErrorDetail(e); err == nil {
-		ce.AddDetail(d)
+	ce := connect.NewError(code, e.GetMessage())
+	if d, err := connectproto.NewErrorDetail(e); err == nil {
+		ce = ce.WithDetail(d)
 	}
 	return ce
 }

@@ -2,14 +2,14 @@ package fakecluster
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
 
 // This file implements the sessionless RPCs of Cluster.
@@ -89,7 +89,7 @@ func (f *Cluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockR
 	f.Mu.Lock()
 	defer f.Mu.Unlock()
 	if r.GetName() == "" {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("name: empty"))
+		return nil, connect.NewError(connect.CodeInvalidArgument, "name: empty")
 	}
 	f.Advance()
 	lock := &v1.Lock{Name: r.GetName()}
@@ -106,7 +106,7 @@ func (f *Cluster) GetLock(_ context.Context, r *v1.GetLockRequest) (*v1.GetLockR
 }
 
 // WatchLocks sends f.Watched, and then only heartbeats.
-func (f *Cluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out *connect.ServerStream[v1.WatchLocksResponse]) error {
+func (f *Cluster) WatchLocks(ctx context.Context, _ *v1.WatchLocksRequest, out holdfastv1connect.LockServiceWatchLocksServerStream) error {
 	for _, e := range f.Watched {
 		if err := out.Send(e); err != nil {
 			return err

@@ -245,7 +245,7 @@ func (s *Session) send(b *batch) {
 	}
 	resp, timing, err := transport.Once(s.ctx, s.transport, opts,
 		func(ctx context.Context, svc *transport.Services) (*v1.ExecuteResponse, error) {
-			return svc.Execute(ctx, req)
+			return svc.Lock().Execute(ctx, req)
 		})
 	incomplete := err == nil && len(resp.GetResults()) != len(ops) // the server may have executed the batch
 	if incomplete {

@@ -5,9 +5,8 @@ import (
 	"math"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
@@ -93,7 +92,7 @@ func (s *Session) readEvents() (received bool, err error) {
 	restarted := req.GetCursor() == ""
 	opts := transport.CallOptions{Pool: transport.ControlPool, Sticky: !s.hasWaiters(), Awaited: s.hasWaiters}
 	err = transport.Stream(s.ctx, s.transport, opts,
-		func(ctx context.Context, svc *transport.Services) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
+		func(ctx context.Context, svc *transport.Services) (holdfastv1connect.SessionServiceEventsClientStream, error) {
 			return svc.Session().Events(ctx, req)
 		},
 		func(e *v1.EventsResponse) bool {

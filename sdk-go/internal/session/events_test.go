@@ -1,11 +1,10 @@
 package session
 
 import (
-	"errors"
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
@@ -15,7 +14,7 @@ func TestVerificationIsRetriedAfterProxyRejection(t *testing.T) {
 		h := mustAcquire(t, s.NewOwner(), "a", Options{})
 		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
 			if call.Method == "Execute" {
-				return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, errors.New("rejected by proxy"))}
+				return fakecluster.Fault{Err: connect.NewError(connect.CodePermissionDenied, "rejected by proxy")}
 			}
 			return fakecluster.Fault{}
 		})

@@ -9,7 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
@@ -41,13 +42,13 @@ type breakerVectors struct {
 // outcomes maps the outcome names in the vectors to the errors that the transport sees.
 func outcomes() map[string]error {
 	wire := func(code connect.Code, r v1.ErrorReason) error {
-		err := connect.NewError(code, errors.New("with detail"))
-		detail, _ := connect.NewErrorDetail(&v1.Error{Reason: r})
-		err.AddDetail(detail)
+		err := connect.NewError(code, "with detail")
+		detail, _ := connectproto.NewErrorDetail(&v1.Error{Reason: r})
+		err = err.WithDetail(detail)
 		return apierror.From(err)
 	}
 	bare := func(code connect.Code) error {
-		return apierror.From(connect.NewError(code, errors.New("no detail")))
+		return apierror.From(connect.NewError(code, "no detail"))
 	}
 	return map[string]error{
 		"granted": nil, "held": nil, "queued": nil,

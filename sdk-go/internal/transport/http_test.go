@@ -16,7 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -24,18 +25,28 @@ import (
 )
 
 // echoHandler responds to each release with its grant ID as the depth. It requires a deadline.
-var echoHandler = connect.NewUnaryHandlerSimple(holdfastv1connect.LockServiceExecuteProcedure,
-	func(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
-		if _, ok := ctx.Deadline(); !ok {
-			return nil, errors.New("request has no deadline")
-		}
-		var resp v1.ExecuteResponse
-		for _, o := range req.GetOperations() {
-			resp.Results = append(resp.Results, &v1.OperationResult{Result: &v1.OperationResult_Release{
-				Release: &v1.ReleaseResponse{Depth: uint32(o.GetRelease().GetGrantId())}}})
-		}
-		return &resp, nil
-	}, connect.WithRequireConnectProtocolHeader())
+var echoHandler = func() http.Handler {
+	services, mux := connect.NewServer(), http.NewServeMux()
+	holdfastv1connect.RegisterLockServiceHandler(services, echoService{})
+	connecthttp.Mount(mux, services, connecthttp.WithRequireConnectProtocolHeader())
+	return mux
+}()
+
+type echoService struct {
+	holdfastv1connect.UnimplementedLockServiceHandler
+}
+
+func (echoService) Execute(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+	if _, ok := ctx.Deadline(); !ok {
+		return nil, connect.NewError(connect.CodeUnknown, "request has no deadline")
+	}
+	var resp v1.ExecuteResponse
+	for _, o := range req.GetOperations() {
+		resp.Results = append(resp.Results, &v1.OperationResult{Result: &v1.OperationResult_Release{
+			Release: &v1.ReleaseResponse{Depth: uint32(o.GetRelease().GetGrantId())}}})
+	}
+	return &resp, nil
+}
 
 // rawHandler writes response to the connection verbatim and closes it.
 func rawHandler(response string) http.HandlerFunc {
@@ -63,7 +74,7 @@ func sendBatch(ctx context.Context, svc *Services, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	release := &v1.Operation{Operation: &v1.Operation_Release{Release: &v1.ReleaseRequest{GrantId: int64(n)}}}
-	resp, err := svc.Execute(ctx, &v1.ExecuteRequest{Operations: slices.Repeat([]*v1.Operation{release}, n)})
+	resp, err := svc.Lock().Execute(ctx, &v1.ExecuteRequest{Operations: slices.Repeat([]*v1.Operation{release}, n)})
 	if results := resp.GetResults(); err == nil && (len(results) != n || results[n-1].GetRelease().GetDepth() != uint32(n)) {
 		return fmt.Errorf("wrong response to %d releases: %v", n, resp)
 	}
@@ -104,7 +115,7 @@ func (c countingConn) Close() error {
 
 func TestBatchesUseOneWriteEachOnOneConnection(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.Handle("/behind/a/proxy"+holdfastv1connect.LockServiceExecuteProcedure, echoHandler)
+	mux.Handle("/behind/a/proxy/", http.StripPrefix("/behind/a/proxy", echoHandler))
 	svc := batchServices(t, serve(t, mux).URL+"/behind/a/proxy/")
 	var stats connStats
 	stats.instrument(svc)

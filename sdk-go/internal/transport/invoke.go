@@ -11,7 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
@@ -50,11 +51,11 @@ func Invoke[T any](ctx context.Context, r *Router, opts InvokeOptions, rpc func(
 func unknownOutcomeError(attempt *apierror.Error) error {
 	const summary = "the request may or may not have taken effect"
 	cause := fmt.Errorf("%s: %w", summary, cmp.Or(attempt.Cause, errors.New(attempt.Message)))
-	err := connect.NewError(connect.CodeUnavailable, cause)
-	detail, detailErr := connect.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
+	err := connect.NewError(connect.CodeUnavailable, cause.Error()).WithCause(cause)
+	detail, detailErr := connectproto.NewErrorDetail(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN,
 		Message: strings.ToValidUTF8(cause.Error(), "?"), Hint: UnknownOutcomeHint})
 	if detailErr == nil {
-		err.AddDetail(detail)
+		err = err.WithDetail(detail)
 	}
 	return err
 }
@@ -168,7 +169,7 @@ func invokeAt[T any](ctx context.Context, t *Transport, ep *Endpoint, opts Invok
 }
 
 func unresponsiveError(ep *Endpoint) error {
-	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s is not responding", ep.URL))
+	return connect.Errorf(connect.CodeUnavailable, "%s is not responding", ep.URL)
 }
 
 // interruption picks the error to return once ctx is done. After a timeout, the last failure explains

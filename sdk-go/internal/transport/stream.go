@@ -3,9 +3,8 @@ package transport
 import (
 	"context"
 	"errors"
+	"io"
 	"time"
-
-	"connectrpc.com/connect"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 )
@@ -32,11 +31,18 @@ type eventStream struct {
 	cancel   context.CancelFunc
 }
 
+// Receiver is the client's end of a server stream.
+type Receiver[T any] interface {
+	// Receive returns io.EOF once the server has ended the stream without an error.
+	Receive() (*T, error)
+	Close() error
+}
+
 // Stream opens a stream at the preferred endpoint and passes each message to handle, until the stream
 // ends or stalls, or handle returns false. It does not reconnect. A stream on ControlPool is taken to
 // be the session's event stream, which MoveEventStream may end.
-func Stream[T any](ctx context.Context, target Target, opts CallOptions,
-	open RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
+func Stream[T any, S Receiver[T]](ctx context.Context, target Target, opts CallOptions,
+	open RPC[S], handle func(*T) bool) error {
 	t := target.Current()
 	err := t.authenticated(ctx, opts, func(ctx context.Context) error { return readStream(ctx, t, opts, open, handle) })
 	if err != nil && ctx.Err() == nil {
@@ -45,8 +51,8 @@ func Stream[T any](ctx context.Context, target Target, opts CallOptions,
 	return err
 }
 
-func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
-	open RPC[*connect.ServerStreamForClient[T]], handle func(*T) bool) error {
+func readStream[T any, S Receiver[T]](ctx context.Context, t *Transport, opts CallOptions,
+	open RPC[S], handle func(*T) bool) error {
 	ep, report, err := t.pick(opts)
 	if err != nil {
 		return err
@@ -64,14 +70,17 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 	defer idle.Stop()
 
 	stream, err := open(ctx, ep.services(opts.Pool))
-	accepted := false
-	for err == nil && stream.Receive() {
+	opened, accepted := err == nil, false
+	for err == nil {
+		var msg *T
+		if msg, err = stream.Receive(); err != nil {
+			break
+		}
 		first := !accepted
 		accepted = true
 		idle.Stop() // time spent in handle does not count against the endpoint
 		report(VerdictSuccess)
 		report = func(Verdict) {} // the breaker takes one verdict per stream
-		msg := stream.Msg()
 		if r, ok := any(msg).(clusterResponse); ok {
 			if err = t.verifyCluster(ep, r.GetCluster()); err != nil {
 				break
@@ -87,11 +96,11 @@ func readStream[T any](ctx context.Context, t *Transport, opts CallOptions,
 		}
 		idle.Reset(StreamIdleTimeout)
 	}
-	if stream != nil {
-		if err == nil {
-			err = stream.Err()
-		}
+	if opened {
 		_ = stream.Close()
+	}
+	if errors.Is(err, io.EOF) {
+		err = nil
 	}
 	if accepted && isUnauthenticated(err) {
 		err = nil // the stream outlived its credential; the caller resumes it with the current one

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"go.uber.org/goleak"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -63,7 +63,7 @@ func TestNoDowngradeFromTLS(t *testing.T) {
 func TestLastErrorPrefersServerErrorToNetworkError(t *testing.T) {
 	tr := newTestTransport(t, "n1", "n2")
 	n1, n2 := tr.Endpoints()[0], tr.Endpoints()[1]
-	refused := apierror.From(connect.NewError(connect.CodeUnavailable, errors.New("connection refused")))
+	refused := apierror.From(connect.NewError(connect.CodeUnavailable, "connection refused"))
 	noQuorum := apierror.FromProto(&v1.Error{Reason: v1.ErrorReason_ERROR_REASON_NO_QUORUM})
 	for i, step := range []struct {
 		from      *Endpoint

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // The holder has no SDK, so its grant stays cached for as long as the commands take.
@@ -28,12 +29,12 @@ func TestCachedGrantIsMarked(t *testing.T) {
 			t.Errorf("%s: got exit code %d and %q, want %s", args, code, out, pattern)
 		}
 	}
-	opened, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, url).OpenSession(t.Context(),
+	opened, err := holdfastv1connect.NewSessionServiceClient(rpcclient.New(http.DefaultClient, url)).OpenSession(t.Context(),
 		&v1.OpenSessionRequest{Ttl: durationpb.New(time.Hour)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	locks, session := holdfastv1connect.NewLockServiceClient(http.DefaultClient, url), opened.GetSessionId()
+	locks, session := holdfastv1connect.NewLockServiceClient(rpcclient.New(http.DefaultClient, url)), opened.GetSessionId()
 	granted, err := locks.Acquire(t.Context(), &v1.AcquireRequest{SessionId: session, RequestId: 1, Name: "account", Cached: true})
 	if err != nil {
 		t.Fatal(err)
@@ -87,12 +88,12 @@ func TestTryGetsALockThatIsOnlyCached(t *testing.T) {
 func TestReferenceToACachedGrantIsRefused(t *testing.T) {
 	t.Parallel()
 	url := startGroupNode(t)
-	opened, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, url).OpenSession(t.Context(),
+	opened, err := holdfastv1connect.NewSessionServiceClient(rpcclient.New(http.DefaultClient, url)).OpenSession(t.Context(),
 		&v1.OpenSessionRequest{Ttl: durationpb.New(time.Hour)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	locks, session := holdfastv1connect.NewLockServiceClient(http.DefaultClient, url), opened.GetSessionId()
+	locks, session := holdfastv1connect.NewLockServiceClient(rpcclient.New(http.DefaultClient, url)), opened.GetSessionId()
 	granted, err := locks.Acquire(t.Context(), &v1.AcquireRequest{SessionId: session, RequestId: 1, Name: "account", Cached: true})
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
@@ -82,7 +82,7 @@ func TestLostResponseIsAnUnknownOutcome(t *testing.T) {
 			if r.Method == http.MethodPost && !died.Swap(true) {
 				panic(http.ErrAbortHandler)
 			}
-			_ = connect.NewErrorWriter().Write(w, r, rpcError(t, &holdfastv1.Error{Reason: holdfastv1.ErrorReason_ERROR_REASON_NO_QUORUM}))
+			_ = connecthttp.NewErrorWriter().Write(w, r, rpcError(t, &holdfastv1.Error{Reason: holdfastv1.ErrorReason_ERROR_REASON_NO_QUORUM}))
 		}))
 		output, code := runAt(t, cluster.URL, line+" --timeout 1s")
 		cluster.Close()

@@ -2,14 +2,15 @@ package cli
 
 import (
 	"bytes"
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+	"connectrpc.com/connect/v2/connectproto"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
@@ -20,7 +21,7 @@ import (
 func redirectingServer(t *testing.T, home func() string) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = connect.NewErrorWriter().Write(w, r, rpcError(t, &holdfastv1.Error{Reason: holdfastv1.ErrorReason_ERROR_REASON_WRONG_CLUSTER,
+		_ = connecthttp.NewErrorWriter().Write(w, r, rpcError(t, &holdfastv1.Error{Reason: holdfastv1.ErrorReason_ERROR_REASON_WRONG_CLUSTER,
 			Home: &holdfastv1.NamespaceHome{Namespace: "default", Cluster: "west", Endpoints: []string{home()}}}))
 	}))
 	t.Cleanup(server.Close)
@@ -82,11 +83,11 @@ func TestTokenReachesOnlyTrustedHosts(t *testing.T) {
 // rpcError returns a Connect error that carries the given Holdfast error detail.
 func rpcError(t *testing.T, want *holdfastv1.Error) error {
 	t.Helper()
-	err := connect.NewError(connect.CodeUnavailable, errors.New("rejected"))
-	detail, detailErr := connect.NewErrorDetail(want)
+	err := connect.NewError(connect.CodeUnavailable, "rejected")
+	detail, detailErr := connectproto.NewErrorDetail(want)
 	if detailErr != nil {
 		t.Fatal(detailErr)
 	}
-	err.AddDetail(detail)
+	err = err.WithDetail(detail)
 	return err
 }

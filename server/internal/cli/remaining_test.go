@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // crowd is a session that fills the lists of a lock, so that they omit its later grants.
@@ -104,12 +105,12 @@ func TestCrowdHidesNothingThatRemains(t *testing.T) {
 		}, "db has 1 holder that could not be listed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			opened, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, url).OpenSession(t.Context(),
+			opened, err := holdfastv1connect.NewSessionServiceClient(rpcclient.New(http.DefaultClient, url)).OpenSession(t.Context(),
 				&holdfastv1.OpenSessionRequest{Namespace: name, Ttl: durationpb.New(time.Hour)})
 			if err != nil {
 				t.Fatal(err)
 			}
-			command := test.prepare(crowd{t, holdfastv1connect.NewLockServiceClient(http.DefaultClient, url), opened.GetSessionId()})
+			command := test.prepare(crowd{t, holdfastv1connect.NewLockServiceClient(rpcclient.New(http.DefaultClient, url)), opened.GetSessionId()})
 			if out, code := runAt(t, url, command+" -n "+name); (code == exit.OK) != (test.want == "") || !strings.Contains(out, test.want) {
 				t.Errorf("%s: got exit code %d and %q, want %q", command, code, out, test.want)
 			}

@@ -13,13 +13,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // HF-10.6: admission control estimates the memory used by each connection and stream. This test
@@ -75,7 +76,7 @@ func startSmallNode(t *testing.T) *smallNode {
 	}
 	t.Cleanup(func() { _ = node.Wait() }) // killed when t.Context ends
 	n := &smallNode{t: t, client: fmt.Sprint("http://127.0.0.1:", port), admin: fmt.Sprint("http://127.0.0.1:", port+2)}
-	sessions := holdfastv1connect.NewSessionServiceClient(n.newConnection(), n.client)
+	sessions := holdfastv1connect.NewSessionServiceClient(rpcclient.New(n.newConnection(), n.client))
 	poll.Poller{Interval: 10 * time.Millisecond, Timeout: testTimeout}.Succeeds(t, func() error {
 		_, err := sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{})
 		return err
@@ -94,7 +95,7 @@ func (n *smallNode) newConnection() *http.Client {
 // fillConnections opens more connections than the node admits.
 func (n *smallNode) fillConnections() {
 	for range excessClients / 2 {
-		locks := holdfastv1connect.NewLockServiceClient(n.newConnection(), n.client)
+		locks := holdfastv1connect.NewLockServiceClient(rpcclient.New(n.newConnection(), n.client))
 		_, _ = locks.GetLock(n.t.Context(), &v1.GetLockRequest{Name: "a"})
 	}
 }
@@ -102,12 +103,12 @@ func (n *smallNode) fillConnections() {
 // fillStreams opens event streams until one is rejected, then delivers a lease expiry to each.
 func (n *smallNode) fillStreams() {
 	connection := n.newConnection()
-	sessions := holdfastv1connect.NewSessionServiceClient(connection, n.client)
+	sessions := holdfastv1connect.NewSessionServiceClient(rpcclient.New(connection, n.client))
 	ctx, call := connect.NewClientContext(n.t.Context())
 	for i := range n.headers {
 		call.RequestHeader().Set(fmt.Sprint("X", i), "")
 	}
-	var streams []*connect.ServerStreamForClient[v1.EventsResponse]
+	var streams []holdfastv1connect.SessionServiceEventsClientStream
 	var ids []uint64
 	for i := range excessClients {
 		if i%streamsPerSession == 0 {
@@ -119,22 +120,27 @@ func (n *smallNode) fillStreams() {
 			ids = append(ids, opened.GetSessionId())
 		}
 		stream, err := sessions.Events(ctx, &v1.EventsRequest{SessionId: ids[len(ids)-1]})
-		if err != nil || !stream.Receive() {
+		if err == nil {
+			_, err = stream.Receive()
+		}
+		if err != nil {
 			break
 		}
 		streams = append(streams, stream)
 	}
 	for _, id := range ids {
 		short := &v1.AcquireRequest{Name: "a", SessionId: id, RequestId: 1, Lease: durationpb.New(time.Second)}
-		if _, err := holdfastv1connect.NewLockServiceClient(connection, n.client).Acquire(n.t.Context(), short); err != nil {
+		if _, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(connection, n.client)).Acquire(n.t.Context(), short); err != nil {
 			n.t.Fatal(err)
 		}
 	}
 	for _, stream := range streams {
-		for stream.Msg().GetKind() != v1.SessionEventKind_SESSION_EVENT_KIND_LOST {
-			if !stream.Receive() {
-				n.t.Fatal(stream.Err())
+		for lost := false; !lost; {
+			event, err := stream.Receive()
+			if err != nil {
+				n.t.Fatal(err)
 			}
+			lost = event.GetKind() == v1.SessionEventKind_SESSION_EVENT_KIND_LOST
 		}
 	}
 }

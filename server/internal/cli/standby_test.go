@@ -7,6 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 )
@@ -36,7 +39,9 @@ func (leaderlessStandby) PromoteStandby(context.Context, *holdfastv1.PromoteStan
 func TestCommandsAtLeaderlessStandby(t *testing.T) {
 	t.Parallel()
 	mux := http.NewServeMux()
-	mux.Handle(holdfastv1connect.NewClusterServiceHandler(leaderlessStandby{}))
+	services := connect.NewServer()
+	holdfastv1connect.RegisterClusterServiceHandler(services, leaderlessStandby{})
+	connecthttp.Mount(mux, services)
 	node := httptest.NewServer(mux)
 	defer node.Close()
 	for line, want := range map[string]string{

@@ -46,7 +46,8 @@ func (s *Server) verifyCluster(ctx context.Context, b *backend) error {
 func (s *Server) readClusterID(ctx context.Context, client *holdfast.RPCClient) (string, error) {
 	opts := holdfast.CallOptions{Idempotent: true, KeepTrying: func(err error) bool { return !errors.Is(err, holdfast.ErrForked) }}
 	resp, err := holdfast.Call(ctx, client, opts, func(ctx context.Context, n holdfast.Node) (*v1.GetLockResponse, error) {
-		resp, err := holdfastv1connect.NewLockServiceClient(n, n.URL()).GetLock(ctx, &v1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
+		resp, err := holdfastv1connect.NewLockServiceClient(n.Client()).GetLock(ctx,
+			&v1.GetLockRequest{Name: "holdfast/cluster-id", Stale: true})
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // cachedGrant belongs to a client without an SDK, which answers a recall only when the test says so.
@@ -22,10 +23,10 @@ type cachedGrant struct {
 }
 
 func (f *fixture) cache(name string) *cachedGrant {
-	opened, err := holdfastv1connect.NewSessionServiceClient(http.DefaultClient, f.node.URL()).OpenSession(f.Context(),
+	opened, err := holdfastv1connect.NewSessionServiceClient(rpcclient.New(http.DefaultClient, f.node.URL())).OpenSession(f.Context(),
 		&v1.OpenSessionRequest{Ttl: durationpb.New(time.Hour)})
 	f.check(err)
-	g := &cachedGrant{fixture: f, locks: holdfastv1connect.NewLockServiceClient(http.DefaultClient, f.node.URL()), session: opened.GetSessionId()}
+	g := &cachedGrant{fixture: f, locks: holdfastv1connect.NewLockServiceClient(rpcclient.New(http.DefaultClient, f.node.URL())), session: opened.GetSessionId()}
 	resp, err := g.locks.Acquire(f.Context(), &v1.AcquireRequest{SessionId: g.session, RequestId: 1, Name: name, Cached: true})
 	f.check(err)
 	if !resp.GetGrant().GetCached() {

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/script"
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+	"connectrpc.com/connect/v2/connectproto"
 	lru "github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -18,15 +20,16 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 func TestUnknownErrorReasonIsReported(t *testing.T) {
-	err := connect.NewError(connect.CodeFailedPrecondition, nil)
-	detail, detailErr := connect.NewErrorDetail(&v1.Error{Reason: 999, Message: "from a newer server"})
+	err := connect.NewError(connect.CodeFailedPrecondition, "")
+	detail, detailErr := connectproto.NewErrorDetail(&v1.Error{Reason: 999, Message: "from a newer server"})
 	if detailErr != nil {
 		t.Fatal(detailErr)
 	}
-	err.AddDetail(detail)
+	err = err.WithDetail(detail)
 	if got, want := string(errorReply(err)), "ERR from a newer server (999)"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -129,7 +132,7 @@ func TestReleaseReportsALostLock(t *testing.T) {
 	c.run("SET expired a NX PX 100 -> +OK\n SET revoked a NX EX 100 -> +OK")
 	lock, err := f.sdk.GetLock(t.Context(), "revoked")
 	f.check(err)
-	_, err = holdfastv1connect.NewAdminServiceClient(http.DefaultClient, f.node.URL()).RevokeGrant(t.Context(),
+	_, err = holdfastv1connect.NewAdminServiceClient(rpcclient.New(http.DefaultClient, f.node.URL())).RevokeGrant(t.Context(),
 		&v1.RevokeGrantRequest{SessionId: lock.Holders[0].SessionID, GrantId: lock.Holders[0].Grant.ID, Reason: "test"})
 	f.check(err)
 	h, err := f.sdk.Lock("expired").Acquire(t.Context())
@@ -159,7 +162,7 @@ func (f *fixture) rejectCredentials() {
 	f.onRPC(func(string, func() (*http.Response, error)) (*http.Response, error) {
 		w := httptest.NewRecorder()
 		err := apierror.ToConnect(apierror.New(apierror.Unauthenticated, "the token has been revoked"))
-		writeErr := connect.NewErrorWriter().Write(w, httptest.NewRequest(http.MethodPost, "/", nil), err)
+		writeErr := connecthttp.NewErrorWriter().Write(w, httptest.NewRequest(http.MethodPost, "/", nil), err)
 		return w.Result(), writeErr
 	})
 }
@@ -243,7 +246,7 @@ func TestDelayedShorteningDoesNotUndoAnExtension(t *testing.T) {
 	c.run("SET k v NX EX 900 -> +OK\n TTL k -> :###")
 	lock, err := f.sdk.GetLock(t.Context(), "k")
 	f.check(err)
-	locks, holder := holdfastv1connect.NewLockServiceClient(http.DefaultClient, f.node.URL()), lock.Holders[0]
+	locks, holder := holdfastv1connect.NewLockServiceClient(rpcclient.New(http.DefaultClient, f.node.URL())), lock.Holders[0]
 	req := &v1.RenewRequest{SessionId: holder.SessionID, GrantId: holder.Grant.ID, Lease: durationpb.New(90 * time.Second)}
 	renewal, err := locks.Renew(t.Context(), req)
 	f.check(err)

@@ -25,6 +25,7 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 const (
@@ -338,7 +339,7 @@ func TestLockLastsForItsTTL(t *testing.T) {
 		t.Errorf("got the lock after %s, %v", elapsed, err)
 	}
 	policy := &v1.Policy{Locks: []*v1.LockPolicy{{Namespace: "default", Prefix: "short", MaxHold: durationpb.New(time.Minute)}}}
-	_, err = holdfastv1connect.NewAuthServiceClient(http.DefaultClient, f.node.URL()).SetPolicy(t.Context(), &v1.SetPolicyRequest{Policy: policy})
+	_, err = holdfastv1connect.NewAuthServiceClient(rpcclient.New(http.DefaultClient, f.node.URL())).SetPolicy(t.Context(), &v1.SetPolicyRequest{Policy: policy})
 	f.check(err)
 	c.run(`
 		SET tiny v NX PX 1 -> +OK

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -79,7 +79,7 @@ type backend struct {
 func (b *backend) lockService(n holdfast.Node) lockService {
 	service, ok := b.services.Load(n)
 	if !ok {
-		service, _ = b.services.LoadOrStore(n, holdfastv1connect.NewLockServiceClient(n, n.URL()))
+		service, _ = b.services.LoadOrStore(n, holdfastv1connect.NewLockServiceClient(n.Client()))
 	}
 	return service.(lockService)
 }
@@ -203,7 +203,7 @@ func (s *Server) newClient(credential string) (*holdfast.RPCClient, error) {
 func (s *Server) identify(ctx context.Context, client *holdfast.RPCClient) (*v1.WhoAmIResponse, error) {
 	resp, err := holdfast.Call(ctx, client, holdfast.CallOptions{Idempotent: true},
 		func(ctx context.Context, n holdfast.Node) (*v1.WhoAmIResponse, error) {
-			return holdfastv1connect.NewAuthServiceClient(n, n.URL()).WhoAmI(ctx, &v1.WhoAmIRequest{})
+			return holdfastv1connect.NewAuthServiceClient(n.Client()).WhoAmI(ctx, &v1.WhoAmIRequest{})
 		})
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnauthenticated:

@@ -4,9 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -19,7 +18,9 @@ type backupService struct {
 	running chan struct{} // admits one backup at a time
 }
 
-func (s backupService) SaveBackup(ctx context.Context, _ *v1.SaveBackupRequest, stream *connect.ServerStream[v1.SaveBackupResponse]) error {
+func (s backupService) SaveBackup(
+	ctx context.Context, _ *v1.SaveBackupRequest, stream holdfastv1connect.BackupServiceSaveBackupServerStream,
+) error {
 	release, rejection := s.Budget.Reserve(ctx, admission.Tenant{Principal: guard.Caller(ctx).Principal})
 	if rejection != nil {
 		return apierror.ToConnect(rejection)
@@ -63,7 +64,7 @@ func backupFailure(ctx context.Context, err error) *v1.Error {
 
 // backupWriter sends each write as one message.
 type backupWriter struct {
-	stream   *connect.ServerStream[v1.SaveBackupResponse]
+	stream   holdfastv1connect.BackupServiceSaveBackupServerStream
 	response *streamWriter
 	progress float64
 }

@@ -3,6 +3,7 @@ package rpc
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -11,7 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
@@ -71,10 +73,12 @@ func BenchmarkCall(b *testing.B) {
 		Ready:   func() bool { return true },
 	})
 	echo := http.NewServeMux()
-	echo.Handle("/echo", connect.NewUnaryHandler("/echo",
-		func(context.Context, *connect.Request[v1.ReleaseRequest]) (*connect.Response[v1.ReleaseResponse], error) {
-			return connect.NewResponse(&v1.ReleaseResponse{}), nil
-		}, connect.WithCompression("gzip", nil, nil)))
+	echoServer := connect.NewServer()
+	echoServer.Register(connect.Method{Spec: connect.Spec{Procedure: "/echo"},
+		Handler: func(_ context.Context, _ connect.Spec, stream connect.ServerStream) error {
+			return errors.Join(stream.Receive(&v1.ReleaseRequest{}), stream.Send(&v1.ReleaseResponse{}))
+		}})
+	connecthttp.Mount(echo, echoServer, connecthttp.WithCompressors())
 	acquire := &v1.AcquireRequest{Name: "orders/42", SessionId: 3, RequestId: 9, Acked: 8}
 	batch := func(operations int) *v1.ExecuteRequest {
 		r := &v1.ExecuteRequest{SessionId: 3, Acked: 8}

@@ -1,11 +1,13 @@
 package rpc
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 
-	"connectrpc.com/connect"
-	"google.golang.org/protobuf/encoding/protowire"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -31,17 +33,9 @@ type codec struct {
 	limiter       *admission.Limiter
 }
 
-func codecOptions(limiter *admission.Limiter) connect.HandlerOption {
-	return connect.WithHandlerOptions(
-		connect.WithCodec(newProtoCodec(limiter)),
-		connect.WithCodec(newJSONCodec("json", limiter)),
-		connect.WithCodec(newJSONCodec("json; charset=utf-8", limiter)),
-	)
-}
-
 func newProtoCodec(limiter *admission.Limiter) *codec {
 	return &codec{
-		name:          "proto",
+		name:          connect.CodecNameProto,
 		marshalAppend: proto.MarshalOptions{}.MarshalAppend,
 		unmarshal:     unmarshalProto,
 		largeBytes:    largeProtoBytes,
@@ -49,9 +43,9 @@ func newProtoCodec(limiter *admission.Limiter) *codec {
 	}
 }
 
-func newJSONCodec(name string, limiter *admission.Limiter) *codec {
+func newJSONCodec(limiter *admission.Limiter) *codec {
 	return &codec{
-		name:          name,
+		name:          connect.CodecNameJSON,
 		marshalAppend: jsoncodec.MarshalAppend,
 		unmarshal:     jsoncodec.Unmarshal,
 		largeBytes:    largeJSONBytes,
@@ -71,68 +65,65 @@ func unmarshalProto(data []byte, m proto.Message) *v1.Error {
 
 func (c *codec) Name() string { return c.name }
 
-func (c *codec) Marshal(message any) ([]byte, error) { return c.MarshalAppend(nil, message) }
-
-// MarshalAppend lets Connect encode into its pooled buffers.
-func (c *codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
-	m, ok := message.(proto.Message)
-	if !ok {
-		return nil, fmt.Errorf("%T is not a protobuf message", message)
-	}
-	return c.marshalAppend(dst, m)
-}
-
-// Unmarshal decodes a request. It reports failures through decodeErrorField.
-func (c *codec) Unmarshal(data []byte, message any) error {
+func (c *codec) MarshalWrite(_ context.Context, dst io.Writer, message any) error {
 	m, ok := message.(proto.Message)
 	if !ok {
 		return fmt.Errorf("%T is not a protobuf message", message)
 	}
+	var spare []byte
+	if buffer, ok := dst.(interface{ AvailableBuffer() []byte }); ok { // one of Connect's pooled buffers
+		spare = buffer.AvailableBuffer()
+	}
+	data, err := c.marshalAppend(spare, m)
+	if err == nil {
+		_, err = dst.Write(data)
+	}
+	return err
+}
+
+// UnmarshalRead decodes a request. It rejects one with a decodeError.
+func (c *codec) UnmarshalRead(ctx context.Context, src io.Reader, message any) error {
+	m, ok := message.(proto.Message)
+	if !ok {
+		return fmt.Errorf("%T is not a protobuf message", message)
+	}
+	data, err := readAll(src)
+	if err != nil {
+		return err
+	}
 	if len(data) > c.largeBytes {
-		if err := c.limiter.Acquire(context.Background(), len(data)); err != nil {
-			return storeDecodeError(m, err)
+		if err := c.limiter.Acquire(context.WithoutCancel(ctx), len(data)); err != nil {
+			return decodeError{err}
 		}
 		defer c.limiter.Release()
 	}
 	if err := c.unmarshal(data, m); err != nil {
-		return storeDecodeError(m, err)
+		return decodeError{err}
 	}
 	return nil
 }
 
-// decodeErrorField is the unknown field in which the codec passes an error to
-// decodeErrorInterceptor. Returning the error from Unmarshal does not work, because Connect would
-// replace its code and drop its details. Clients cannot forge the field, since neither encoding
-// retains unknown fields.
-const decodeErrorField = protowire.MaxValidNumber
+// readAll is io.ReadAll, but does not copy a message that Connect has already buffered.
+func readAll(src io.Reader) ([]byte, error) {
+	if buffer, ok := src.(*bytes.Buffer); ok {
+		return buffer.Next(buffer.Len()), nil
+	}
+	return io.ReadAll(src)
+}
 
-// storeDecodeError clears message and stores detail in its decodeErrorField.
-func storeDecodeError(message proto.Message, detail *v1.Error) error {
-	data, err := proto.Marshal(detail)
-	if err != nil {
+// decodeError is the codec's reason to reject a request.
+type decodeError struct{ detail *v1.Error }
+
+func (e decodeError) Error() string { return e.detail.GetMessage() }
+
+// decodeErrorInterceptor returns the API error of a request that the codec has rejected. Connect
+// keeps that error only as the cause of its own, which has a fixed code and no details.
+func decodeErrorInterceptor(next connect.ServerFunc) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
+		err := next(ctx, spec, stream)
+		if rejected, ok := errors.AsType[decodeError](err); ok {
+			return apierror.ToConnect(rejected.detail)
+		}
 		return err
 	}
-	proto.Reset(message)
-	field := protowire.AppendTag(nil, decodeErrorField, protowire.BytesType)
-	message.ProtoReflect().SetUnknown(protowire.AppendBytes(field, data))
-	return nil
-}
-
-// loadDecodeError returns the error that storeDecodeError stored in message, or nil.
-func loadDecodeError(message any) error {
-	m, ok := message.(proto.Message)
-	if !ok {
-		return nil
-	}
-	unknown := m.ProtoReflect().GetUnknown()
-	number, _, n := protowire.ConsumeTag(unknown)
-	if n < 0 || number != decodeErrorField {
-		return nil
-	}
-	data, n := protowire.ConsumeBytes(unknown[n:])
-	detail := &v1.Error{}
-	if n < 0 || proto.Unmarshal(data, detail) != nil {
-		return apierror.ToConnect(apierror.New(apierror.Internal))
-	}
-	return apierror.ToConnect(detail)
 }

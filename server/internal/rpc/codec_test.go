@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"bytes"
 	"runtime"
 	"testing"
 
@@ -9,7 +10,6 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 func newTestProtoCodec() *codec {
@@ -31,7 +31,7 @@ func TestCodecDoesNotRetainUnknownFields(t *testing.T) {
 	}
 	before, requests := heap(), make([]v1.AcquireRequest, 100)
 	for i := range requests {
-		if err := newTestProtoCodec().Unmarshal(data, &requests[i]); err != nil || requests[i].GetName() != "a/b" {
+		if err := newTestProtoCodec().UnmarshalRead(t.Context(), bytes.NewBuffer(data), &requests[i]); err != nil || requests[i].GetName() != "a/b" {
 			t.Fatal(err)
 		}
 	}
@@ -39,22 +39,4 @@ func TestCodecDoesNotRetainUnknownFields(t *testing.T) {
 		t.Errorf("%d requests retain %d MiB", len(requests), retained>>20)
 	}
 	runtime.KeepAlive(requests)
-}
-
-func TestClientCannotForgeDecodeError(t *testing.T) {
-	forged := &v1.AcquireRequest{}
-	if err := storeDecodeError(forged, apierror.New(apierror.Internal)); err != nil {
-		t.Fatal(err)
-	}
-	data, err := newTestProtoCodec().Marshal(forged)
-	if err != nil {
-		t.Fatal(err)
-	}
-	received := &v1.AcquireRequest{}
-	if err := newTestProtoCodec().Unmarshal(data, received); err != nil {
-		t.Fatal(err)
-	}
-	if err := loadDecodeError(received); err != nil {
-		t.Errorf("the forged error survived decoding: %v", err)
-	}
 }

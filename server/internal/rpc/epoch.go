@@ -3,10 +3,9 @@ package rpc
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strconv"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
@@ -23,30 +22,18 @@ type epochInterceptor struct {
 	cluster func() (id string, epoch uint32)
 }
 
-func (i epochInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		if err := i.check(req.Spec(), req.Header()); err != nil {
-			return nil, err
-		}
-		return next(ctx, req)
-	}
-}
-
-func (epochInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (i epochInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, stream connect.StreamingHandlerConn) error {
-		if err := i.check(stream.Spec(), stream.RequestHeader()); err != nil {
+func (i epochInterceptor) wrap(next connect.ServerFunc) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
+		info, _ := connect.CallInfoForServerContext(ctx)
+		if err := i.check(spec, info.RequestHeader()); err != nil {
 			return err
 		}
-		return next(ctx, stream)
+		return next(ctx, spec, stream)
 	}
 }
 
 // check exempts GetStatus, with which an operator finds the nodes of an old incarnation.
-func (i epochInterceptor) check(spec connect.Spec, header http.Header) error {
+func (i epochInterceptor) check(spec connect.Spec, header *connect.Header) error {
 	text := header.Get(MinEpochHeader)
 	if text == "" || spec.Procedure == holdfastv1connect.ClusterServiceGetStatusProcedure {
 		return nil

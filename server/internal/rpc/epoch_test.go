@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/emptypb"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // minEpochClient adds MinEpochHeader to each request.
@@ -27,8 +27,8 @@ func TestMinEpochHeader(t *testing.T) {
 	t.Parallel()
 	url, httpClient := startServer(t, NewHTTPServer(New(testConfig(panickingNode{})).Handler()), 2)
 	check := func(procedure string, streaming bool, epoch string, code connect.Code, text string) {
-		client := connect.NewClient[emptypb.Empty, emptypb.Empty](minEpochClient{httpClient, epoch}, url+procedure)
-		if err := callEmpty(t.Context(), client, streaming); connect.CodeOf(err) != code || !strings.Contains(err.Error(), text) {
+		client := rpcclient.New(minEpochClient{httpClient, epoch}, url)
+		if err := callEmpty(t.Context(), client, procedure, streaming); connect.CodeOf(err) != code || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s with epoch %q: got %v, want %v with %q", procedure, epoch, err, code, text)
 		}
 	}

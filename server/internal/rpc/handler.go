@@ -1,20 +1,19 @@
 package rpc
 
 import (
-	"context"
 	"net/http"
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"connectrpc.com/grpchealth"
-	"connectrpc.com/grpcreflect"
+	"connectrpc.com/grpcreflect/v2"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1/directoryv1connect"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 )
 
@@ -45,39 +44,16 @@ var serviceNames = []string{
 // Handler returns the handler for the client port. It serves the Holdfast API, gRPC health checks
 // and gRPC reflection.
 func (s *Services) Handler() http.Handler {
-	common, codecs := s.commonOptions(maxBodyBytes), codecOptions(s.decodeLimiter)
-	configured := connect.WithInterceptors(s.Interceptors...)
 	filter := &requestFilter{
 		methods:         map[string]http.Handler{},
 		auxiliary:       http.NewServeMux(),
-		errorWriter:     connect.NewErrorWriter(codecs),
+		errorWriter:     connecthttp.NewErrorWriter(),
 		checkPermission: s.checkPermission,
 		node:            s.Node,
 		budget:          s.Budget,
 	}
-
-	// Interceptors run in the order listed, after the panic recovery in common.
-	options := connect.WithHandlerOptions(
-		codecs,
-		common,
-		connect.WithInterceptors(tracingInterceptor(s.Tracer)),
-		connect.WithInterceptors(metricsInterceptor{s.Observer, s.Logger}),
-		configured,
-		connect.WithInterceptors(epochInterceptor{s.router.Cluster}, decodeErrorInterceptor{}, redirectInterceptor{s}),
-	)
-	filter.register(holdfastv1connect.NewLockServiceHandler(lockService{s}, options))
-	filter.register(holdfastv1connect.NewSessionServiceHandler(sessionService{s}, options))
-	filter.register(holdfastv1connect.NewAdminServiceHandler(adminService{s}, options))
-	filter.register(holdfastv1connect.NewBrowseServiceHandler(browseService{s}, options))
-	filter.register(holdfastv1connect.NewStatsServiceHandler(statsService{s}, options))
-	filter.register(holdfastv1connect.NewAuditServiceHandler(auditService{s}, options))
-	filter.register(holdfastv1connect.NewHistoryServiceHandler(historyService{s}, options))
-	filter.register(holdfastv1connect.NewClusterServiceHandler(clusterService{s}, options))
-	filter.register(holdfastv1connect.NewEncryptionServiceHandler(encryptionService{s}, options))
-	filter.register(holdfastv1connect.NewBackupServiceHandler(backupService{s, make(chan struct{}, 1)}, options))
-	filter.register(holdfastv1connect.NewAuthServiceHandler(authService{s}, options))
-	filter.register(holdfastv1connect.NewNamespaceServiceHandler(namespaceService{s}, options))
-	filter.register(directoryv1connect.NewDirectoryServiceHandler(directoryService{s}, options))
+	filter.register(s.apiServer(), append(mountOptions(maxBodyBytes),
+		connecthttp.WithCodecs(newProtoCodec(s.decodeLimiter), newJSONCodec(s.decodeLimiter))))
 
 	// Separate limiters keep reads of a single lock from queueing behind listings.
 	filter.limitReads(admission.NewLimiter(s.Budget, "lock reads"),
@@ -105,37 +81,56 @@ func (s *Services) Handler() http.Handler {
 		holdfastv1connect.AuditServiceListAuditRecordsProcedure,
 		holdfastv1connect.AuditServiceGetAuditCheckpointsProcedure)
 
-	reflector := grpcreflect.NewStaticReflector(append(slices.Clone(serviceNames), grpchealth.HealthV1ServiceName)...)
-	filter.auxiliary.Handle(grpchealth.NewHandler(healthService{s}, common, configured))
-	filter.auxiliary.Handle(grpcreflect.NewHandlerV1(reflector, common, configured))
-	filter.auxiliary.Handle(grpcreflect.NewHandlerV1Alpha(reflector, common, configured))
+	reflection := connect.NewServer(append([]connect.ServerInterceptor{errorInterceptor(s.Logger)}, s.Interceptors...)...)
+	names := append(slices.Clone(serviceNames), grpchealth.HealthV1ServiceName)
+	grpcreflect.Register(reflection, grpcreflect.WithNamer(grpcreflect.NamerFunc(func() []string { return names })))
+	connecthttp.Mount(filter.auxiliary, reflection, mountOptions(maxBodyBytes)...)
+	filter.auxiliary.Handle(healthService{s}.handler())
 	return filter
+}
+
+// apiServer returns the Holdfast services of the client port, behind their interceptors.
+func (s *Services) apiServer() *connect.Server {
+	metrics := metricsInterceptor{s.Observer, s.Logger}
+	server := connect.NewServer(slices.Concat( // The first interceptor is outermost.
+		[]connect.ServerInterceptor{errorInterceptor(s.Logger), tracingInterceptor(s.Tracer), metrics.wrap},
+		s.Interceptors,
+		[]connect.ServerInterceptor{epochInterceptor{s.router.Cluster}.wrap, decodeErrorInterceptor, redirectInterceptor{s}.wrap},
+	)...)
+	holdfastv1connect.RegisterLockServiceHandler(server, lockService{s})
+	holdfastv1connect.RegisterSessionServiceHandler(server, sessionService{s})
+	holdfastv1connect.RegisterAdminServiceHandler(server, adminService{s})
+	holdfastv1connect.RegisterBrowseServiceHandler(server, browseService{s})
+	holdfastv1connect.RegisterStatsServiceHandler(server, statsService{s})
+	holdfastv1connect.RegisterAuditServiceHandler(server, auditService{s})
+	holdfastv1connect.RegisterHistoryServiceHandler(server, historyService{s})
+	holdfastv1connect.RegisterClusterServiceHandler(server, clusterService{s})
+	holdfastv1connect.RegisterEncryptionServiceHandler(server, encryptionService{s})
+	holdfastv1connect.RegisterBackupServiceHandler(server, backupService{s, make(chan struct{}, 1)})
+	holdfastv1connect.RegisterAuthServiceHandler(server, authService{s})
+	holdfastv1connect.RegisterNamespaceServiceHandler(server, namespaceService{s})
+	directoryv1connect.RegisterDirectoryServiceHandler(server, directoryService{s})
+	return server
 }
 
 // PeerHandler returns the handler for requests from other nodes.
 func (s *Services) PeerHandler() http.Handler {
-	handler, options := http.NewServeMux(), s.commonOptions(maxPeerBodyBytes)
-	handler.Handle(peerv1connect.NewPeerServiceHandler(peerService{s}, options))
-	handler.Handle(directoryv1connect.NewLeaderServiceHandler(directoryService{s}, options))
+	server, handler := connect.NewServer(errorInterceptor(s.Logger)), http.NewServeMux()
+	peerv1connect.RegisterPeerServiceHandler(server, peerService{s})
+	directoryv1connect.RegisterLeaderServiceHandler(server, directoryService{s})
 	if s.Standby != nil {
-		handler.Handle(peerv1connect.NewPromotionServiceHandler(s.Standby, options))
+		peerv1connect.RegisterPromotionServiceHandler(server, s.Standby)
 	}
+	connecthttp.Mount(handler, server, mountOptions(maxPeerBodyBytes)...)
 	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r.WithContext(guard.WithRequest(r)))
 	}), 2*maxPeerBodyBytes)
 }
 
-// commonOptions limits the message size, converts panics to INTERNAL errors, and disables
-// compression. Messages are too small to benefit from compression, and disabling it rules out
-// decompression bombs.
-func (s *Services) commonOptions(maxBytes int) connect.HandlerOption {
-	return connect.WithHandlerOptions(
-		connect.WithReadMaxBytes(maxBytes),
-		connect.WithCompression("gzip", nil, nil),
-		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, cause any) error {
-			return apierror.ToConnect(apierror.FromPanic(s.Logger, spec.Procedure, cause))
-		}),
-	)
+// mountOptions limits the message size and disables compression. Messages are too small to benefit
+// from compression, and disabling it rules out decompression bombs.
+func mountOptions(maxBytes int) []connecthttp.Option {
+	return []connecthttp.Option{connecthttp.WithReadMaxBytes(maxBytes), connecthttp.WithCompressors()}
 }
 
 // NewHTTPServer returns a server for HTTP/1.1 and HTTP/2. It has no write timeout,

@@ -10,14 +10,17 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	connectv1 "connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"connectrpc.com/grpchealth"
-	"connectrpc.com/grpcreflect"
+	"connectrpc.com/grpcreflect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 const shortReadTimeout = 100 * time.Millisecond
@@ -119,7 +122,7 @@ func TestStalledHeadersTimeOut(t *testing.T) {
 // A panic becomes an INTERNAL error that does not reveal the panic value.
 func TestHandlerRecoversFromPanic(t *testing.T) {
 	server := newValidationServer(t)
-	client := holdfastv1connect.NewLockServiceClient(server.Client(), server.URL)
+	client := holdfastv1connect.NewLockServiceClient(rpcclient.New(server.Client(), server.URL))
 	_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1, SessionId: 1})
 	if got := errorDetail(t, err); connect.CodeOf(err) != connect.CodeInternal ||
 		got.GetReason() != apierror.Internal || strings.Contains(err.Error(), "unexpected") {
@@ -149,7 +152,7 @@ func TestHealthAndReflection(t *testing.T) {
 	defer transport.CloseIdleConnections()
 	client, url := &http.Client{Transport: transport}, "http://"+listener.Addr().String()
 
-	health := grpchealth.NewClient(client, url, connect.WithGRPC())
+	health := grpchealth.NewClient(client, url, connectv1.WithGRPC())
 	for _, want := range []grpchealth.Status{grpchealth.StatusServing, grpchealth.StatusNotServing} {
 		ready = want == grpchealth.StatusServing
 		got, err := health.Check(t.Context(), &grpchealth.CheckRequest{Service: holdfastv1connect.LockServiceName})
@@ -157,15 +160,15 @@ func TestHealthAndReflection(t *testing.T) {
 			t.Errorf("got %v, %v, want %v", got, err, want)
 		}
 	}
-	if _, err := health.Check(t.Context(), &grpchealth.CheckRequest{Service: "nothing"}); connect.CodeOf(err) != connect.CodeNotFound {
+	if _, err := health.Check(t.Context(), &grpchealth.CheckRequest{Service: "nothing"}); connectv1.CodeOf(err) != connectv1.CodeNotFound {
 		t.Errorf("unknown service: got %v, want not_found", err)
 	}
-	stream := grpcreflect.NewClient(client, url, connect.WithGRPC()).NewStream(t.Context())
+	stream := grpcreflect.NewClient(rpcclient.New(client, url, connecthttp.WithGRPC())).NewStream(t.Context())
 	services, err := stream.ListServices()
 	if err != nil || len(services) != len(serviceNames)+1 {
 		t.Errorf("got %v, %v", services, err)
 	}
-	if _, err := stream.Close(); err != nil {
+	if err := stream.Close(); err != nil {
 		t.Error(err)
 	}
 }

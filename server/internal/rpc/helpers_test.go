@@ -13,7 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -175,7 +176,7 @@ func errorDetail(t *testing.T, err error) *v1.Error {
 	if !errors.As(err, &connectErr) || len(connectErr.Details()) != 1 {
 		t.Fatalf("not an error with one detail: %v", err)
 	}
-	value, err := connectErr.Details()[0].Value()
+	value, err := connectproto.UnmarshalErrorDetail(connectErr.Details()[0])
 	if err != nil {
 		t.Fatal(err)
 	}

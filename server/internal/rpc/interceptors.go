@@ -1,16 +1,44 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
+
+// unaryCall gives an interceptor the messages of a unary RPC. It holds the response back until finish, so
+// a client that has its response also finds the call in the metrics, and a slow reader adds no latency.
+type unaryCall struct {
+	connect.ServerStream
+	request, response any
+	received          time.Time // when the request was decoded, or zero
+}
+
+func (c *unaryCall) Receive(message any) error {
+	err := c.ServerStream.Receive(message)
+	c.request, c.received = message, time.Now()
+	return err
+}
+
+func (c *unaryCall) Send(message any) error {
+	c.response = message
+	return nil
+}
+
+// finish returns err if it is not nil, and otherwise sends the response.
+func (c *unaryCall) finish(err error) error {
+	if err != nil {
+		return err
+	}
+	return c.ServerStream.Send(c.response)
+}
 
 // metricsInterceptor records the status code and latency of each RPC, and logs it at debug level.
 type metricsInterceptor struct {
@@ -18,32 +46,25 @@ type metricsInterceptor struct {
 	logger   *slog.Logger
 }
 
-func (m metricsInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+func (m metricsInterceptor) wrap(next connect.ServerFunc) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		start := time.Now()
-		resp, err := next(ctx, req)
-		m.record(ctx, req.Spec().Procedure, time.Since(start), err)
-		return resp, err
-	}
-}
-
-func (m metricsInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (m metricsInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, stream connect.StreamingHandlerConn) error {
-		start := time.Now()
-		err := next(ctx, stream)
-		m.record(ctx, stream.Spec().Procedure, time.Since(start), err)
-		return err
+		if spec.StreamType != connect.StreamTypeUnary {
+			err := next(ctx, spec, stream)
+			m.record(ctx, spec.Procedure, time.Since(start), err)
+			return err
+		}
+		call := &unaryCall{ServerStream: stream}
+		err := next(ctx, spec, call)
+		m.record(ctx, spec.Procedure, time.Since(cmp.Or(call.received, start)), err)
+		return call.finish(err)
 	}
 }
 
 func (m metricsInterceptor) record(ctx context.Context, procedure string, latency time.Duration, err error) {
 	code := "ok"
 	switch {
-	case errors.Is(err, context.Canceled): // Connect maps context errors after the interceptors.
+	case errors.Is(err, context.Canceled): // errorInterceptor maps context errors later.
 		code = connect.CodeCanceled.String()
 	case errors.Is(err, context.DeadlineExceeded):
 		code = connect.CodeDeadlineExceeded.String()
@@ -54,36 +75,4 @@ func (m metricsInterceptor) record(ctx context.Context, procedure string, latenc
 	if m.logger.Enabled(ctx, slog.LevelDebug) {
 		tracing.Logger(ctx, m.logger).Debug("RPC finished", "procedure", procedure, "code", code, "latency", latency)
 	}
-}
-
-// decodeErrorInterceptor rejects requests that the codec could not decode, before they reach a
-// service method. See decodeErrorField.
-type decodeErrorInterceptor struct{}
-
-func (decodeErrorInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		if err := loadDecodeError(req.Any()); err != nil {
-			return nil, err
-		}
-		return next(ctx, req)
-	}
-}
-
-func (decodeErrorInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (decodeErrorInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, stream connect.StreamingHandlerConn) error {
-		return next(ctx, decodeErrorConn{stream})
-	}
-}
-
-type decodeErrorConn struct{ connect.StreamingHandlerConn }
-
-func (s decodeErrorConn) Receive(message any) error {
-	if err := s.StreamingHandlerConn.Receive(message); err != nil {
-		return err
-	}
-	return loadDecodeError(message)
 }

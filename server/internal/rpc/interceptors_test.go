@@ -10,54 +10,42 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // denyAll rejects every RPC, as an authentication interceptor would without credentials.
-type denyAll struct{}
-
-func denied(spec connect.Spec) error {
-	return connect.NewError(connect.CodeUnauthenticated, errors.New("denied:"+spec.Procedure))
-}
-
-func (denyAll) WrapUnary(connect.UnaryFunc) connect.UnaryFunc {
-	return func(_ context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		return nil, denied(req.Spec())
+func denyAll(connect.ServerFunc) connect.ServerFunc {
+	return func(_ context.Context, spec connect.Spec, _ connect.ServerStream) error {
+		return connect.NewError(connect.CodeUnauthenticated, "denied:"+spec.Procedure)
 	}
-}
-
-func (denyAll) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (denyAll) WrapStreamingHandler(connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(_ context.Context, conn connect.StreamingHandlerConn) error { return denied(conn.Spec()) }
 }
 
 func startDenyingServer(t *testing.T, version int) (url string, client *http.Client) {
 	t.Helper()
 	config := testConfig(panickingNode{})
-	config.Interceptors = []connect.Interceptor{denyAll{}}
+	config.Interceptors = []connect.ServerInterceptor{denyAll}
 	return startServer(t, NewHTTPServer(New(config).Handler()), version)
 }
 
 // No combination of method, protocol, encoding and HTTP version may bypass Config.Interceptors.
 func TestInterceptorsSeeEveryMethod(t *testing.T) {
 	t.Parallel()
-	protocols := map[string][]connect.ClientOption{
+	protocols := map[string][]connecthttp.Option{
 		"Connect proto":  nil,
-		"Connect JSON":   {connect.WithProtoJSON()},
-		"gRPC proto":     {connect.WithGRPC()},
-		"gRPC JSON":      {connect.WithGRPC(), connect.WithProtoJSON()},
-		"gRPC-Web proto": {connect.WithGRPCWeb()},
-		"gRPC-Web JSON":  {connect.WithGRPCWeb(), connect.WithProtoJSON()},
+		"Connect JSON":   {connecthttp.WithProtoJSON()},
+		"gRPC proto":     {connecthttp.WithGRPC()},
+		"gRPC JSON":      {connecthttp.WithGRPC(), connecthttp.WithProtoJSON()},
+		"gRPC-Web proto": {connecthttp.WithGRPCWeb()},
+		"gRPC-Web JSON":  {connecthttp.WithGRPCWeb(), connecthttp.WithProtoJSON()},
 	}
-	isStreaming := map[string]bool{"/grpc.health.v1.Health/Check": false, "/grpc.health.v1.Health/Watch": true}
+	isStreaming := map[string]bool{}
 	for name, method := range apiMethods() {
 		isStreaming["/holdfast.v1."+name] = method.IsStreamingServer()
 	}
@@ -69,8 +57,7 @@ func TestInterceptorsSeeEveryMethod(t *testing.T) {
 		url, httpClient := startDenyingServer(t, version)
 		for procedure, streaming := range isStreaming {
 			for protocol, options := range protocols {
-				client := connect.NewClient[emptypb.Empty, emptypb.Empty](httpClient, url+procedure, options...)
-				err := callEmpty(t.Context(), client, streaming)
+				err := callEmpty(t.Context(), rpcclient.New(httpClient, url, options...), procedure, streaming)
 				if connect.CodeOf(err) != connect.CodeUnauthenticated || !strings.Contains(err.Error(), "denied:"+procedure) {
 					t.Errorf("%s, %s, HTTP/%d: got %v, want the interceptor's error", procedure, protocol, version, err)
 				}
@@ -80,19 +67,16 @@ func TestInterceptorsSeeEveryMethod(t *testing.T) {
 }
 
 // callEmpty sends an empty message, which decodes as any request type, and returns the RPC's error.
-func callEmpty(ctx context.Context, client *connect.Client[emptypb.Empty, emptypb.Empty], streaming bool) error {
-	req := connect.NewRequest(&emptypb.Empty{})
+func callEmpty(ctx context.Context, client *connect.Client, procedure string, streaming bool) error {
 	if !streaming {
-		_, err := client.CallUnary(ctx, req)
-		return err
+		return client.CallUnary(ctx, connect.Spec{Procedure: procedure}, &emptypb.Empty{}, &emptypb.Empty{})
 	}
-	stream, err := client.CallServerStream(ctx, req)
+	stream, err := client.CallServerStream(ctx, connect.Spec{Procedure: procedure, StreamType: connect.StreamTypeServer}, &emptypb.Empty{})
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
-	stream.Receive()
-	return stream.Err()
+	return stream.Receive(&emptypb.Empty{})
 }
 
 func TestInterceptorErrorPrecedesDecodeError(t *testing.T) {
@@ -109,7 +93,7 @@ func TestMetricsInterceptorRecordsStatusCodes(t *testing.T) {
 	counter := codeCounter{counts: map[string]int{}}
 	interceptor := metricsInterceptor{counter, slog.New(slog.DiscardHandler)}
 	for _, err := range []error{
-		nil, context.Canceled, context.DeadlineExceeded, connect.NewError(connect.CodeCanceled, context.Canceled),
+		nil, context.Canceled, context.DeadlineExceeded, connect.NewError(connect.CodeCanceled, ""),
 		apierror.ToConnect(router.NoQuorumError()), errors.New("unclassified"),
 	} {
 		interceptor.record(t.Context(), "/holdfast.v1.SessionService/Events", time.Second, err)

@@ -5,10 +5,9 @@ import (
 	"context"
 	"fmt"
 
-	"connectrpc.com/connect"
-
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
@@ -198,7 +197,7 @@ func (s lockService) ExplainWait(
 }
 
 func (s lockService) WatchLocks(
-	ctx context.Context, req *v1.WatchLocksRequest, stream *connect.ServerStream[v1.WatchLocksResponse],
+	ctx context.Context, req *v1.WatchLocksRequest, stream holdfastv1connect.LockServiceWatchLocksServerStream,
 ) error {
 	namespace, namespaceErr := protoconv.ParseNamespace(req.GetNamespace())
 	if err := cmp.Or(protoconv.CheckPrefix(req.GetPrefix()), namespaceErr, protoconv.CheckCursor(req.GetCursor())); err != nil {
@@ -222,7 +221,7 @@ type lockEventSender struct {
 	*Services
 	prefix string
 	sub    *watch.Subscription
-	stream *connect.ServerStream[v1.WatchLocksResponse]
+	stream holdfastv1connect.LockServiceWatchLocksServerStream
 }
 
 func (s lockEventSender) sendInitial(context.Context) error { return s.sendHeartbeat() }

@@ -12,7 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
@@ -166,7 +167,7 @@ func TestBurstsYieldToOtherGoroutines(t *testing.T) {
 		},
 	} {
 		f := newTestFilter(admission.NewBudget(0), nil)
-		f.errorWriter = connect.NewErrorWriter()
+		f.errorWriter = connecthttp.NewErrorWriter()
 		f.methods[renew] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
 		var responses atomic.Int64
 		var wg sync.WaitGroup

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
@@ -16,20 +16,24 @@ import (
 // refused it (HF-30.10). It enforces nothing itself.
 type redirectInterceptor struct{ *Services }
 
-func (i redirectInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		resp, err := next(ctx, req)
+func (i redirectInterceptor) wrap(next connect.ServerFunc) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
+		if spec.StreamType != connect.StreamTypeUnary {
+			return i.redirect(next(ctx, spec, stream))
+		}
+		call := &unaryCall{ServerStream: stream}
+		err := next(ctx, spec, call)
 		if err == nil {
-			return resp, nil
+			return call.finish(nil)
 		}
-		switch req.Any().(type) {
+		switch call.request.(type) {
 		case *v1.MoveNamespaceRequest, *v1.AbortMoveRequest: // These go to the directory, not to the home.
-			return resp, err
+			return err
 		}
-		if mayConcernDefaultNamespace(req.Any(), apierror.Detail(err).GetReason()) {
+		if mayConcernDefaultNamespace(call.request, apierror.Detail(err).GetReason()) {
 			err = cmp.Or(i.checkServed(lockcmd.DefaultNamespace), err)
 		}
-		return resp, i.redirect(err)
+		return i.redirect(err)
 	}
 }
 
@@ -46,16 +50,6 @@ func mayConcernDefaultNamespace(req any, reason v1.ErrorReason) bool {
 		return reason == apierror.NotHolder
 	}
 	return false
-}
-
-func (redirectInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (i redirectInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, stream connect.StreamingHandlerConn) error {
-		return i.redirect(next(ctx, stream))
-	}
 }
 
 func (i redirectInterceptor) redirect(err error) error {

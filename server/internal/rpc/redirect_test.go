@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -20,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/guard"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/waiters"
 )
 
@@ -61,7 +61,7 @@ func newMemberNode(t *testing.T, secure bool) *memberNode {
 	go config.Guard.Run(t.Context())
 	n.apply(&lockcmd.EnableSharding{Name: "west"}, &lockcmd.Reconcile{})
 	n.url, n.client = startServer(t, NewHTTPServer(New(config).Handler()), 2)
-	n.locks = holdfastv1connect.NewLockServiceClient(n.client, n.url)
+	n.locks = holdfastv1connect.NewLockServiceClient(rpcclient.New(n.client, n.url))
 	return n
 }
 
@@ -196,7 +196,7 @@ func TestNamespaceWithoutKnownHomeIsUnavailable(t *testing.T) {
 // HF-30.11
 func TestWatchEndsWhenNamespaceLeaves(t *testing.T) {
 	n := newMemberNode(t, false)
-	type stream = *connect.ServerStreamForClient[v1.WatchLocksResponse]
+	type stream = holdfastv1connect.LockServiceWatchLocksClientStream
 	open := func(cursor string) stream {
 		s, err := n.locks.WatchLocks(t.Context(), &v1.WatchLocksRequest{Namespace: "pay", Cursor: cursor})
 		if err != nil {
@@ -207,17 +207,19 @@ func TestWatchEndsWhenNamespaceLeaves(t *testing.T) {
 	}
 	cursorOf := func(s stream) string {
 		t.Helper()
-		if !s.Receive() {
-			t.Fatal(s.Err())
+		event, err := s.Receive()
+		if err != nil {
+			t.Fatal(err)
 		}
-		return s.Msg().GetCursor()
+		return event.GetCursor()
 	}
 	wantEnd := func(s stream, want v1.ErrorReason) *v1.Error {
 		t.Helper()
-		if s.Receive() || apierror.Detail(s.Err()).GetReason() != want {
-			t.Fatalf("got %v, %v, want %v", s.Msg(), s.Err(), want)
+		event, err := s.Receive()
+		if apierror.Detail(err).GetReason() != want {
+			t.Fatalf("got %v, %v, want %v", event, err, want)
 		}
-		return apierror.Detail(s.Err())
+		return apierror.Detail(err)
 	}
 	n.apply(placePay(1, lockcmd.Serving))
 	first := open("")

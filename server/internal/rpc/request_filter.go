@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -50,30 +49,30 @@ var purposes = map[string]admission.Purpose{
 type requestFilter struct {
 	methods     map[string]http.Handler // Holdfast methods by URL path
 	auxiliary   *http.ServeMux          // health checks and reflection
-	errorWriter *connect.ErrorWriter
+	errorWriter *connecthttp.ErrorWriter
 	node        Node
 	budget      *admission.Budget
 
 	checkPermission func(*http.Request) (context.Context, *v1.Error)
 }
 
-// register adds the methods of the service at path.
-func (f *requestFilter) register(path string, handler http.Handler) {
-	service := protoreflect.FullName(strings.Trim(path, "/"))
-	descriptor, err := protoregistry.GlobalFiles.FindDescriptorByName(service)
-	if err != nil {
-		panic(err) // The generated code registers every descriptor.
-	}
-	methods := descriptor.(protoreflect.ServiceDescriptor).Methods()
-	for i := range methods.Len() {
-		method := methods.Get(i)
-		h := handler
-		if method.IsStreamingServer() {
+// register adds the methods of server.
+func (f *requestFilter) register(server *connect.Server, options []connecthttp.Option) {
+	handlers := routes{}
+	connecthttp.Mount(handlers, server, options...)
+	for spec := range server.Specs() {
+		h := handlers[spec.Procedure]
+		if spec.StreamType == connect.StreamTypeServer {
 			h = withStreamWriter(h)
 		}
-		f.methods[path+string(method.Name())] = h
+		f.methods[spec.Procedure] = h
 	}
 }
+
+// routes is a connecthttp.ServeMux that only collects the handlers.
+type routes map[string]http.Handler
+
+func (r routes) Handle(pattern string, handler http.Handler) { r[pattern] = handler }
 
 // limitReads makes the given methods share one limiter.
 func (f *requestFilter) limitReads(limiter *admission.Limiter, procedures ...string) {
@@ -142,15 +141,15 @@ func (f *requestFilter) serve(w http.ResponseWriter, r *http.Request, meteredBod
 func (f *requestFilter) admitHeader(w http.ResponseWriter, r *http.Request) http.Handler {
 	handler := f.lookup(r)
 	if handler == nil {
-		f.reject(w, r, http.StatusNotFound, connect.NewError(connect.CodeUnimplemented,
-			fmt.Errorf("unknown method %s (hint: try POST %s with a JSON body)",
-				apierror.Truncate(r.URL.Path), holdfastv1connect.LockServiceAcquireProcedure)))
+		f.reject(w, r, http.StatusNotFound, connect.Errorf(connect.CodeUnimplemented,
+			"unknown method %s (hint: try POST %s with a JSON body)",
+			apierror.Truncate(r.URL.Path), holdfastv1connect.LockServiceAcquireProcedure))
 		return nil
 	}
 	if r.Method != http.MethodPost {
 		w.Header().Set("Allow", http.MethodPost)
-		f.reject(w, r, http.StatusMethodNotAllowed, connect.NewError(connect.CodeUnimplemented,
-			fmt.Errorf("HTTP method %s is not allowed (hint: use POST)", r.Method)))
+		f.reject(w, r, http.StatusMethodNotAllowed, connect.Errorf(connect.CodeUnimplemented,
+			"HTTP method %s is not allowed (hint: use POST)", r.Method))
 		return nil
 	}
 	contentType := r.Header.Get("Content-Type")
@@ -163,9 +162,8 @@ func (f *requestFilter) admitHeader(w http.ResponseWriter, r *http.Request) http
 	}
 	for _, header := range encodingHeaders {
 		if encoding := r.Header.Get(header); encoding != "" && encoding != "identity" {
-			f.reject(w, r, http.StatusUnsupportedMediaType, connect.NewError(connect.CodeUnimplemented,
-				fmt.Errorf("%s %q is not supported (hint: disable compression)",
-					strings.ToLower(header), apierror.Truncate(encoding))))
+			f.reject(w, r, http.StatusUnsupportedMediaType, connect.Errorf(connect.CodeUnimplemented,
+				"%s %q is not supported (hint: disable compression)", strings.ToLower(header), apierror.Truncate(encoding)))
 			return nil
 		}
 	}

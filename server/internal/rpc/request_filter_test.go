@@ -16,13 +16,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/admission"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/internal/rpctest"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // Typical mistakes with curl get an explanation instead of a bare status code.
@@ -87,10 +89,10 @@ func TestFilterRejectsOversizedMessage(t *testing.T) {
 	t.Parallel()
 	server := newValidationServer(t)
 	request := &v1.AcquireRequest{Name: "a", Metadata: filler(2 << 20)}
-	for name, options := range map[string][]connect.ClientOption{
-		"connect": nil, "json": {connect.WithProtoJSON()}, "grpc": {connect.WithGRPC()}, "grpc-web": {connect.WithGRPCWeb()},
+	for name, options := range map[string][]connecthttp.Option{
+		"connect": nil, "json": {connecthttp.WithProtoJSON()}, "grpc": {connecthttp.WithGRPC()}, "grpc-web": {connecthttp.WithGRPCWeb()},
 	} {
-		client := holdfastv1connect.NewLockServiceClient(server.Client(), server.URL, options...)
+		client := holdfastv1connect.NewLockServiceClient(rpcclient.New(server.Client(), server.URL, options...))
 		_, err := client.Acquire(t.Context(), request)
 		if got := errorDetail(t, err); got.GetField() != "body" || got.GetLimit() != "at most 1048576 bytes" {
 			t.Errorf("%s: got %v", name, err)
@@ -173,11 +175,11 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 
 func TestFilterRejectsCompression(t *testing.T) {
 	server := newValidationServer(t)
-	for header, options := range map[string][]connect.ClientOption{
-		"content-encoding": {connect.WithSendGzip()},
-		"grpc-encoding":    {connect.WithSendGzip(), connect.WithGRPCWeb()},
+	for header, options := range map[string][]connecthttp.Option{
+		"content-encoding": {connecthttp.WithSendGzip()},
+		"grpc-encoding":    {connecthttp.WithSendGzip(), connecthttp.WithGRPCWeb()},
 	} {
-		client := holdfastv1connect.NewLockServiceClient(server.Client(), server.URL, options...)
+		client := holdfastv1connect.NewLockServiceClient(rpcclient.New(server.Client(), server.URL, options...))
 		_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1, SessionId: 1})
 		want := header + ` "gzip" is not supported (hint: disable compression)`
 		if connect.CodeOf(err) != connect.CodeUnimplemented || !strings.Contains(err.Error(), want) {

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -81,12 +81,9 @@ type Config struct {
 	OIDCSignIn *v1.OidcSignIn
 	// Tracer is nil if tracing is off.
 	Tracer *tracing.Tracer
-	// Interceptors wrap every RPC on the client port, including health checks and reflection. The
-	// first is outermost. They run after authentication, and do not apply to the peer port.
-	//
-	// An undecodable Holdfast request reaches them as an empty message and is rejected
-	// afterwards, so their error takes precedence over a decoding error.
-	Interceptors []connect.Interceptor
+	// Interceptors wrap every RPC on the client port except health checks. The first is outermost.
+	// They run after authentication and before the request is decoded, and do not apply to the peer port.
+	Interceptors []connect.ServerInterceptor
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 	// History is nil if the lock history is disabled.

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/input/search"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
@@ -112,7 +112,7 @@ func parseSessionScope(namespace string) (guard.Requirement, *v1.Error) {
 // Events streams the events of one session. All nodes produce the same events, so a client can
 // resume a broken stream on any node.
 func (s sessionService) Events(
-	ctx context.Context, req *v1.EventsRequest, stream *connect.ServerStream[v1.EventsResponse],
+	ctx context.Context, req *v1.EventsRequest, stream holdfastv1connect.SessionServiceEventsServerStream,
 ) error {
 	if err := cmp.Or(protoconv.CheckSessionID(req.GetSessionId()), protoconv.CheckCursor(req.GetCursor())); err != nil {
 		return apierror.ToConnect(err)
@@ -139,7 +139,7 @@ type sessionEventSender struct {
 	*Services
 	id     lockcmd.SessionID
 	sub    *watch.Subscription
-	stream *connect.ServerStream[v1.EventsResponse]
+	stream holdfastv1connect.SessionServiceEventsServerStream
 }
 
 // sendInitial sends the session's state. It fails if the session is not open or belongs to another

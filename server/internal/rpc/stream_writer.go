@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 )
 
 const (
@@ -55,7 +55,7 @@ func (w *streamWriter) flushBatch() error {
 	if batch.Len() > 0 {
 		w.extendDeadline()
 		if _, err := batch.WriteTo(w.ResponseWriter); err != nil {
-			return connect.NewError(connect.CodeCanceled, err) // The client disconnected or stalled.
+			return connect.NewError(connect.CodeCanceled, err.Error()).WithCause(err) // The client disconnected or stalled.
 		}
 		w.Flush()
 	}

@@ -45,8 +45,8 @@ func TestStreamsAndBlockingCallsShareMemoryBudget(t *testing.T) {
 			return err
 		}
 		t.Cleanup(func() { _ = stream.Close() })
-		stream.Receive()
-		return stream.Err()
+		_, err = stream.Receive()
+		return err
 	}
 	streams, endStreams := context.WithCancel(t.Context())
 	defer endStreams()
@@ -82,9 +82,10 @@ func TestIdleConnectionsAreEvicted(t *testing.T) {
 	for _, version := range []int{1, 2} {
 		node := startLowMemory(t)
 		watcher, err := newClient(t, node.ClientURL()).WatchLocks(t.Context(), &v1.WatchLocksRequest{})
-		if err != nil || !watcher.Receive() {
+		if err != nil {
 			t.Fatal(err)
 		}
+		receive(t, watcher)
 		t.Cleanup(func() { _ = watcher.Close() })
 		var conns []net.Conn
 		leakConnection := func() bool {
@@ -124,8 +125,8 @@ func TestIdleConnectionsAreEvicted(t *testing.T) {
 			_, err := waiter.Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Second)})
 			return err == nil
 		})
-		if !watcher.Receive() {
-			t.Errorf("HTTP/%d: active stream was closed: %v", version, watcher.Err())
+		if _, err := watcher.Receive(); err != nil {
+			t.Errorf("HTTP/%d: active stream was closed: %v", version, err)
 		}
 	}
 }

@@ -12,13 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // testNode is a node that starts in the background, because Start blocks during discovery.
@@ -104,7 +105,7 @@ func waitForCluster(t *testing.T, nodes ...*testNode) string {
 }
 
 func (n *testNode) tryAcquire() (v1.Outcome, error) {
-	response, err := holdfastv1connect.NewLockServiceClient(unpooled, "http://"+n.ClientAddr).
+	response, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(unpooled, "http://"+n.ClientAddr)).
 		Acquire(n.t.Context(), &v1.AcquireRequest{Name: "job"})
 	return response.GetOutcome(), err
 }

@@ -1,14 +1,14 @@
 package serve
 
 import (
-	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 )
@@ -54,11 +54,11 @@ func (c Config) withHostCheck(address string, next http.Handler) http.Handler {
 	if advertised, err := url.Parse(c.AdvertiseClient); err == nil {
 		allowed[hostName(advertised.Host)] = true
 	}
-	errorWriter := connect.NewErrorWriter()
+	errorWriter := connecthttp.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if host := hostName(r.Host); !allowed[host] && !isIPAddress(host) {
-			err := fmt.Errorf("host %.64q is not allowed (hint: start the node with --allow-host)", host)
-			_ = errorWriter.Write(w, r, connect.NewError(connect.CodePermissionDenied, err)) // fails only if the client disconnected
+			err := connect.Errorf(connect.CodePermissionDenied, "host %.64q is not allowed (hint: start the node with --allow-host)", host)
+			_ = errorWriter.Write(w, r, err) // fails only if the client disconnected
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // launchSingle starts a single-node cluster with a modified configuration.
@@ -78,7 +79,7 @@ func TestInsecureAndPprofAreOptIn(t *testing.T) {
 	t.Parallel()
 	for on, metric := range map[bool]string{false: "\nholdfast_insecure 0", true: "\nholdfast_insecure 1"} {
 		s := launchSingle(t, func(c *Config) { c.Insecure, c.Pprof = on, on }).server.Load()
-		status, err := holdfastv1connect.NewClusterServiceClient(unpooled, s.ClientURL()).GetStatus(t.Context(), &v1.GetStatusRequest{})
+		status, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(unpooled, s.ClientURL())).GetStatus(t.Context(), &v1.GetStatusRequest{})
 		if err != nil || status.GetInsecure() != on {
 			t.Errorf("insecure = %t: got status %v, %v", on, status, err)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -212,13 +212,12 @@ func TestShutdownFailsBlockedCalls(t *testing.T) {
 		}
 	})
 	stream, err := c.WatchLocks(t.Context(), &v1.WatchLocksRequest{})
-	if err != nil || !stream.Receive() { // the first message confirms the subscription
-		t.Fatal(err, stream.Err())
+	if err != nil {
+		t.Fatal(err)
 	}
+	receive(t, stream) // the first message confirms the subscription
 	wg.Go(func() {
-		for stream.Receive() {
-		}
-		if got := errorDetail(t, stream.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN {
+		if got := errorDetail(t, drain(stream)); got.GetReason() != v1.ErrorReason_ERROR_REASON_SHUTTING_DOWN {
 			t.Errorf("stream: %v", got)
 		}
 	})

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -17,7 +17,7 @@ type Hooks interface {
 	// WrapHandler returns the handler of the client port. running ends when shutdown begins.
 	WrapHandler(running context.Context, next http.Handler) http.Handler
 	// Interceptors returns further interceptors for the client port.
-	Interceptors() []connect.Interceptor
+	Interceptors() []connect.ServerInterceptor
 }
 
 type noHooks struct{}
@@ -28,4 +28,4 @@ func (noHooks) WrapLog(log proposer.Log, _ *raftnode.Node, _ *proposer.Proposer)
 
 func (noHooks) WrapHandler(_ context.Context, next http.Handler) http.Handler { return next }
 
-func (noHooks) Interceptors() []connect.Interceptor { return nil }
+func (noHooks) Interceptors() []connect.ServerInterceptor { return nil }

@@ -5,7 +5,8 @@ import (
 	"net/http"
 	"sync"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
@@ -58,7 +59,9 @@ func (s *Server) waitingForCluster() error {
 // service, and clients get an error instead of a timeout.
 func (s *Server) serveUntilOpen(service peerv1connect.PeerServiceHandler) {
 	s.servingEarly = true
-	_, peer := peerv1connect.NewPeerServiceHandler(service, connect.WithReadMaxBytes(maxDescribeBytes))
+	services, peer := connect.NewServer(), http.NewServeMux()
+	peerv1connect.RegisterPeerServiceHandler(services, service)
+	connecthttp.Mount(peer, services, connecthttp.WithReadMaxBytes(maxDescribeBytes))
 	s.serveHTTP(
 		s.untilOpen((*rpc.Services).Handler, func(w http.ResponseWriter, r *http.Request, waitingFor error) {
 			rpc.WriteNoCluster(w, r, s.guard, waitingFor.Error())

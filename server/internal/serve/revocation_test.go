@@ -14,6 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
@@ -173,9 +176,11 @@ func TestNodeRevokedWhileJoiningIsRefused(t *testing.T) {
 	joiner := portWithCertificateOf(t, nodes[2], leader.port.ClusterID())
 	nodes[2].kill()
 	removed := make(chan error, 1)
-	_, handler := peerv1connect.NewPeerServiceHandler(slowJoiner{before: sync.OnceFunc(func() {
+	services, handler := connect.NewServer(), http.NewServeMux()
+	peerv1connect.RegisterPeerServiceHandler(services, slowJoiner{before: sync.OnceFunc(func() {
 		removed <- leader.members.Remove(t.Context(), "n3")
 	})})
+	connecthttp.Mount(handler, services)
 	server := &http.Server{Handler: handler, Protocols: new(http.Protocols)}
 	server.Protocols.SetUnencryptedHTTP2(true)
 	go func() { _ = server.Serve(joiner.HTTP()) }()

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+	"connectrpc.com/connect/v2/connectproto"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 func TestMain(m *testing.M) {
@@ -38,12 +41,12 @@ type client struct {
 	admin    holdfastv1connect.AdminServiceClient
 }
 
-func newClient(t testing.TB, url string, options ...connect.ClientOption) *client {
+func newClient(t testing.TB, url string, options ...connecthttp.Option) *client {
 	t.Helper()
 	return newClientOn(t, peerport.SystemNetwork{}, url, options...)
 }
 
-func newClientOn(t testing.TB, network peerport.Network, url string, options ...connect.ClientOption) *client {
+func newClientOn(t testing.TB, network peerport.Network, url string, options ...connecthttp.Option) *client {
 	t.Helper()
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
@@ -52,10 +55,10 @@ func newClientOn(t testing.TB, network peerport.Network, url string, options ...
 	c := &http.Client{Transport: transport}
 	return &client{
 		t:                 t,
-		LockServiceClient: holdfastv1connect.NewLockServiceClient(c, url, options...),
-		sessions:          holdfastv1connect.NewSessionServiceClient(c, url, options...),
-		cluster:           holdfastv1connect.NewClusterServiceClient(c, url, options...),
-		admin:             holdfastv1connect.NewAdminServiceClient(c, url, options...),
+		LockServiceClient: holdfastv1connect.NewLockServiceClient(rpcclient.New(c, url, options...)),
+		sessions:          holdfastv1connect.NewSessionServiceClient(rpcclient.New(c, url, options...)),
+		cluster:           holdfastv1connect.NewClusterServiceClient(rpcclient.New(c, url, options...)),
+		admin:             holdfastv1connect.NewAdminServiceClient(rpcclient.New(c, url, options...)),
 	}
 }
 
@@ -93,7 +96,7 @@ func errorDetail(t testing.TB, err error) *v1.Error {
 	if !errors.As(err, &failed) || len(failed.Details()) != 1 {
 		t.Fatalf("got %v, want a Connect error with one detail", err)
 	}
-	value, err := failed.Details()[0].Value()
+	value, err := connectproto.UnmarshalErrorDetail(failed.Details()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,13 +106,13 @@ func errorDetail(t testing.TB, err error) *v1.Error {
 func TestAllProtocolsAndEncodings(t *testing.T) {
 	t.Parallel()
 	srv := holdfasttest.Start(t)
-	for name, options := range map[string][]connect.ClientOption{
+	for name, options := range map[string][]connecthttp.Option{
 		"connect":       nil,
-		"connect json":  {connect.WithProtoJSON()},
-		"grpc":          {connect.WithGRPC()},
-		"grpc json":     {connect.WithGRPC(), connect.WithProtoJSON()},
-		"grpc-web":      {connect.WithGRPCWeb()},
-		"grpc-web json": {connect.WithGRPCWeb(), connect.WithProtoJSON()},
+		"connect json":  {connecthttp.WithProtoJSON()},
+		"grpc":          {connecthttp.WithGRPC()},
+		"grpc json":     {connecthttp.WithGRPC(), connecthttp.WithProtoJSON()},
+		"grpc-web":      {connecthttp.WithGRPCWeb()},
+		"grpc-web json": {connecthttp.WithGRPCWeb(), connecthttp.WithProtoJSON()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClient(t, srv.URL(), options...)

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/rollback"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 )
@@ -109,7 +110,7 @@ func (s *sharding) Audit(ctx context.Context, principal, action, target string, 
 }
 
 func (s *sharding) Leader(addr string) directoryv1connect.LeaderServiceClient {
-	return directoryv1connect.NewLeaderServiceClient(s.server.peers.PooledHTTP(), "http://"+addr)
+	return directoryv1connect.NewLeaderServiceClient(rpcclient.New(s.server.peers.PooledHTTP(), "http://"+addr))
 }
 
 // clientProposer returns the proposer for the commands and read barriers of clients.

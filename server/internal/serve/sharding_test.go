@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
@@ -47,7 +48,7 @@ func startShard(t *testing.T, ca *pkitest.CA, addr, adminToken string, sharding 
 func wantAudited(t *testing.T, client *http.Client, url, principal, action string) {
 	t.Helper()
 	waitFor(t, action+" by "+principal, func() bool {
-		resp, _ := holdfastv1connect.NewAuditServiceClient(client, url).ListAuditRecords(t.Context(), &v1.ListAuditRecordsRequest{PageSize: 1000})
+		resp, _ := holdfastv1connect.NewAuditServiceClient(rpcclient.New(client, url)).ListAuditRecords(t.Context(), &v1.ListAuditRecordsRequest{PageSize: 1000})
 		return slices.ContainsFunc(resp.GetRecords(), func(r *v1.AuditRecord) bool {
 			return r.GetAction() == action && strings.HasPrefix(r.GetPrincipal(), principal) && r.GetResult() == "done"
 		})
@@ -74,13 +75,13 @@ func TestSecuredClustersMoveNamespace(t *testing.T) {
 	startShard(t, ca, eastAddr, "", config.Sharding{
 		Name: "east", Clusters: []string{"east=" + east, "west=" + west}, CAFile: caFile, TokenFile: tokenFile,
 	})
-	namespaces := holdfastv1connect.NewNamespaceServiceClient(root, east)
+	namespaces := holdfastv1connect.NewNamespaceServiceClient(rpcclient.New(root, east))
 	status := func() *v1.GetDirectoryResponse {
 		resp, _ := namespaces.GetDirectory(t.Context(), &v1.GetDirectoryRequest{})
 		return resp
 	}
 	acquire := func(url string) (*v1.Grant, *v1.Error) {
-		resp, err := holdfastv1connect.NewLockServiceClient(root, url).Acquire(t.Context(), &v1.AcquireRequest{Namespace: "billing", Name: "a"})
+		resp, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(root, url)).Acquire(t.Context(), &v1.AcquireRequest{Namespace: "billing", Name: "a"})
 		return resp.GetGrant(), apierror.FromError(err)
 	}
 	waitFor(t, "a rejected token", func() bool { return strings.Contains(status().GetError(), "unauthenticated") })

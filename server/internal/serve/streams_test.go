@@ -1,38 +1,55 @@
 package serve_test
 
 import (
+	"errors"
+	"io"
 	"slices"
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// nextEvent skips to the next message of the given kind.
-func nextEvent(t testing.TB, s *connect.ServerStreamForClient[v1.EventsResponse], kind v1.SessionEventKind) *v1.EventsResponse {
+func receive[M any](t testing.TB, s interface{ Receive() (M, error) }) M {
 	t.Helper()
-	for s.Receive() {
-		if s.Msg().GetKind() == kind {
-			return s.Msg()
-		}
+	message, err := s.Receive()
+	if err != nil {
+		t.Fatalf("the stream ended: %v", err)
 	}
-	t.Fatalf("no %v: %v", kind, s.Err())
-	return nil
+	return message
 }
 
-func nextLockEvent(t testing.TB, s *connect.ServerStreamForClient[v1.WatchLocksResponse]) *v1.WatchLocksResponse {
-	t.Helper()
-	for s.Receive() {
-		if s.Msg().GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
-			return s.Msg()
+// drain reads a stream to its end and returns the error, which is io.EOF after success.
+func drain[M any](s interface{ Receive() (M, error) }) error {
+	for {
+		if _, err := s.Receive(); err != nil {
+			return err
 		}
 	}
-	t.Fatalf("no event: %v", s.Err())
-	return nil
+}
+
+// nextEvent skips to the next message of the given kind.
+func nextEvent(t testing.TB, s holdfastv1connect.SessionServiceEventsClientStream, kind v1.SessionEventKind) *v1.EventsResponse {
+	t.Helper()
+	for {
+		if e := receive(t, s); e.GetKind() == kind {
+			return e
+		}
+	}
+}
+
+func nextLockEvent(t testing.TB, s holdfastv1connect.LockServiceWatchLocksClientStream) *v1.WatchLocksResponse {
+	t.Helper()
+	for {
+		if e := receive(t, s); e.GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
+			return e
+		}
+	}
 }
 
 func TestEventsResumeOnAnotherNode(t *testing.T) {
@@ -95,10 +112,8 @@ func TestEventsResumeOnAnotherNode(t *testing.T) {
 	if ended.GetEnded() != v1.EndReason_END_REASON_REVOKED || ended.GetDetail() != "test" {
 		t.Errorf("ended: %v", ended)
 	}
-	for events.Receive() {
-	}
-	if events.Err() != nil {
-		t.Errorf("stream ended with %v, want nil", events.Err())
+	if err := drain(events); !errors.Is(err, io.EOF) {
+		t.Errorf("stream ended with %v, want io.EOF", err)
 	}
 }
 
@@ -117,9 +132,7 @@ func TestEventsFailForClosedOrUnknownSession(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for stream.Receive() {
-		}
-		if got := errorDetail(t, stream.Err()); got.GetReason() != want {
+		if got := errorDetail(t, drain(stream)); got.GetReason() != want {
 			t.Errorf("session %d: %v", id, got)
 		}
 	}
@@ -132,10 +145,14 @@ func TestWatchLocks(t *testing.T) {
 	cluster := holdfasttest.StartCluster(t, 3)
 	leader, follower := newClient(t, cluster.Leader().URL()), newClient(t, cluster.Follower().URL())
 	stream, err := follower.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a"})
-	if err != nil || !stream.Receive() || stream.Msg().GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
-		t.Fatalf("no first message: %v", err)
+	if err != nil {
+		t.Fatal(err)
 	}
-	from, index := stream.Msg().GetCursor(), stream.Msg().GetStamp().GetIndex()
+	first := receive(t, stream)
+	if first.GetKind() != v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
+		t.Fatalf("the first message is %v, want PROGRESS", first)
+	}
+	from, index := first.GetCursor(), first.GetStamp().GetIndex()
 	leader.mustAcquire(&v1.AcquireRequest{Name: "ab"})
 	held := leader.mustAcquire(&v1.AcquireRequest{Name: "a/1"})
 	revoke := &v1.RevokeGrantRequest{GrantId: held.GetGrant().GetId(), SessionId: held.GetSessionId(), Reason: "test"}
@@ -143,7 +160,7 @@ func TestWatchLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []v1.LockEventKind{v1.LockEventKind_LOCK_EVENT_KIND_GRANTED, v1.LockEventKind_LOCK_EVENT_KIND_REVOKED}
-	check := func(stream *connect.ServerStreamForClient[v1.WatchLocksResponse]) {
+	check := func(stream holdfastv1connect.LockServiceWatchLocksClientStream) {
 		t.Helper()
 		for _, kind := range want {
 			got := nextLockEvent(t, stream)
@@ -154,8 +171,11 @@ func TestWatchLocks(t *testing.T) {
 	}
 	check(stream)
 	again, err := leader.WatchLocks(t.Context(), &v1.WatchLocksRequest{Prefix: "a", Cursor: from})
-	if err != nil || !again.Receive() || again.Msg().GetStamp().GetIndex() != index {
-		t.Fatalf("watch did not resume at index %d: %v, %v", index, again.Msg(), err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := receive(t, again); got.GetStamp().GetIndex() != index {
+		t.Fatalf("watch did not resume at index %d: %v", index, got)
 	}
 	check(again)
 
@@ -164,10 +184,9 @@ func TestWatchLocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for lost.Receive() {
-	}
-	if got := errorDetail(t, lost.Err()); got.GetReason() != v1.ErrorReason_ERROR_REASON_COMPACTED ||
-		connect.CodeOf(lost.Err()) != connect.CodeOutOfRange {
+	err = drain(lost)
+	if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_COMPACTED ||
+		connect.CodeOf(err) != connect.CodeOutOfRange {
 		t.Errorf("got %v, want COMPACTED with code out_of_range", got)
 	}
 }
@@ -185,10 +204,11 @@ func TestEventsRepeatReleaseRequests(t *testing.T) {
 	}
 	old.Stop()
 	stream, err := newClient(t, cluster.Leader().URL()).sessions.Events(t.Context(), &v1.EventsRequest{SessionId: held.GetSessionId()})
-	if err != nil || !stream.Receive() || !stream.Receive() {
-		t.Fatalf("got fewer than two messages: %v", err)
+	if err != nil {
+		t.Fatal(err)
 	}
-	got := stream.Msg()
+	receive(t, stream)
+	got := receive(t, stream)
 	if got.GetKind() != v1.SessionEventKind_SESSION_EVENT_KIND_RELEASE_REQUESTED || got.GetGrant().GetReleaseRequested().GetReason() != "deploy" {
 		t.Errorf("got %v, want the release request", got)
 	}
@@ -229,9 +249,10 @@ func TestWatchReportsSlotsAndMetadataChanges(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, holdfasttest.Start(t).URL())
 	stream, err := c.WatchLocks(t.Context(), &v1.WatchLocksRequest{})
-	if err != nil || !stream.Receive() {
-		t.Fatalf("no first message: %v", err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	receive(t, stream)
 	held := c.mustAcquire(&v1.AcquireRequest{Name: "pool", Permits: 4, Take: 2, Numbered: true, Slots: []uint32{3}})
 	if got, want := nextLockEvent(t, stream).GetClaims()[0].GetSlots(), []uint32{0, 3}; !slices.Equal(got, want) {
 		t.Errorf("the event has the slots %v, want %v", got, want)

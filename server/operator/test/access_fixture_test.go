@@ -179,7 +179,7 @@ func tryAuth[Req, Resp any](f *fixture, method func(api.AuthServiceClient, conte
 	ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Minute)
 	defer cancel()
 	return holdfast.Call(ctx, c.RPCClient, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (Resp, error) {
-		return method(api.NewAuthServiceClient(n, n.URL()), ctx, req)
+		return method(api.NewAuthServiceClient(n.Client()), ctx, req)
 	})
 }
 

@@ -230,7 +230,7 @@ func callCluster[T any](f *fixture, rpc func(context.Context, holdfastv1connect.
 		ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Second)
 		defer cancel()
 		response, err = holdfast.Call(ctx, c.RPCClient, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (T, error) {
-			return rpc(ctx, holdfastv1connect.NewClusterServiceClient(n, n.URL()))
+			return rpc(ctx, holdfastv1connect.NewClusterServiceClient(n.Client()))
 		})
 		return err
 	})

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // thunderingHerd starts n goroutines that acquire and release the same lock.
@@ -55,13 +56,13 @@ func (c *client) massExpiry(ctx context.Context, n int) {
 func (c *client) abandonSession(ctx context.Context, name string) error {
 	http := &http.Client{Transport: bearerTransport{c.newRecorder(), c.token}}
 	base := c.config.Endpoints[rand.IntN(len(c.config.Endpoints))]
-	opened, err := holdfastv1connect.NewSessionServiceClient(http, base).OpenSession(ctx,
+	opened, err := holdfastv1connect.NewSessionServiceClient(rpcclient.New(http, base)).OpenSession(ctx,
 		&v1.OpenSessionRequest{Namespace: "default", Ttl: durationpb.New(time.Second), Nonce: cryptorand.Text()})
 	if err != nil {
 		return err
 	}
 	acquire := &v1.AcquireRequest{RequestId: 1, Name: name, Mode: v1.Mode_MODE_SHARED}
-	_, err = holdfastv1connect.NewLockServiceClient(http, base).Execute(ctx, &v1.ExecuteRequest{
+	_, err = holdfastv1connect.NewLockServiceClient(rpcclient.New(http, base)).Execute(ctx, &v1.ExecuteRequest{
 		SessionId:  opened.GetSessionId(),
 		Operations: []*v1.Operation{{Operation: &v1.Operation_Acquire{Acquire: acquire}}},
 	})

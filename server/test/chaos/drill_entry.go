@@ -12,12 +12,13 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/conformance/check"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // fatalEntry matches the last two lines of a node that cannot apply an entry.
@@ -37,14 +38,15 @@ func (d *drill) rehearseBadEntry(ctx context.Context, r *round) error {
 // node's fatal error, and revokes the token of the principal that it names.
 func commitBadEntry(r *round) (func() error, error) {
 	ctx := context.Background()
-	created, err := holdfastv1connect.NewAuthServiceClient(r.http, r.node(0).ClientURL).CreateToken(ctx, &v1.CreateTokenRequest{Name: tenantName})
+	created, err := holdfastv1connect.NewAuthServiceClient(rpcclient.New(r.http, r.node(0).ClientURL)).
+		CreateToken(ctx, &v1.CreateTokenRequest{Name: tenantName})
 	if err != nil {
 		return nil, err
 	}
 	send := func() error {
 		transport := &http.Transport{TLSClientConfig: r.cluster.Credentials.TLSConfig(), DisableKeepAlives: true}
 		tenant := &http.Client{Transport: bearerTransport{transport, created.GetSecret()}, Timeout: recoveryTimeout}
-		_, err := holdfastv1connect.NewLockServiceClient(tenant, r.node(0).ClientURL).
+		_, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(tenant, r.node(0).ClientURL)).
 			Acquire(ctx, &v1.AcquireRequest{Name: "bad-entry", Owner: failpoint.PanicInTable})
 		return err
 	}

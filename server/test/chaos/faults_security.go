@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 )
 
@@ -33,7 +34,7 @@ func rotateKeys(r *round) (func() error, error) {
 func (r *round) requestRotation(node int) (*v1.EncryptionStatus, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
-	client := holdfastv1connect.NewEncryptionServiceClient(r.cluster.AdminClient(), r.node(node).ClientURL)
+	client := holdfastv1connect.NewEncryptionServiceClient(rpcclient.New(r.cluster.AdminClient(), r.node(node).ClientURL))
 	resp, err := client.RotateEncryptionKeys(ctx, &v1.RotateEncryptionKeysRequest{})
 	return resp.GetStatus(), err
 }

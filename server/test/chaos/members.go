@@ -7,10 +7,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // startAndWait starts node i from its data directory and waits until it is ready.
@@ -108,7 +109,7 @@ func (r *round) removeMember(id string) bool {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	client := holdfastv1connect.NewClusterServiceClient(r.http, r.cluster.Nodes[leader].ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(rpcclient.New(r.http, r.cluster.Nodes[leader].ClientURL))
 	_, _ = client.RemoveMember(ctx, &v1.RemoveMemberRequest{NodeId: id})
 	s, err := r.status(r.cluster.Nodes[leader])
 	for _, m := range s.GetMembers() {
@@ -131,6 +132,6 @@ func (r *round) transfer(to int) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	client := holdfastv1connect.NewClusterServiceClient(r.http, r.cluster.Nodes[to].ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(rpcclient.New(r.http, r.cluster.Nodes[to].ClientURL))
 	_, _ = client.TransferLeadership(ctx, &v1.TransferLeadershipRequest{NodeId: s.GetNodeId()})
 }

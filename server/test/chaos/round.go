@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
@@ -94,7 +95,7 @@ func (r *round) countEffect(name string) {
 func (r *round) status(n *devcluster.Node) (*v1.GetStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	return holdfastv1connect.NewClusterServiceClient(r.http, n.ClientURL).GetStatus(ctx, &v1.GetStatusRequest{})
+	return holdfastv1connect.NewClusterServiceClient(rpcclient.New(r.http, n.ClientURL)).GetStatus(ctx, &v1.GetStatusRequest{})
 }
 
 // leader returns the index of a node that reports itself as leader, or -1.

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 )
 
@@ -67,7 +68,7 @@ func (r *round) authorizeClients(ctx context.Context) error {
 	if r.config.Insecure {
 		return nil
 	}
-	client := holdfastv1connect.NewAuthServiceClient(r.cluster.AdminClient(), r.node(0).ClientURL)
+	client := holdfastv1connect.NewAuthServiceClient(rpcclient.New(r.cluster.AdminClient(), r.node(0).ClientURL))
 	_, err := client.SetPolicy(ctx, &v1.SetPolicyRequest{Policy: &v1.Policy{
 		Roles: []*v1.Role{{Name: "worker", Subjects: []string{clientPrincipal, "token:" + tenantName},
 			Rules: []*v1.Rule{{Actions: []string{"lock"}, Namespace: "default"}, {Actions: []string{"lock"}, Namespace: cachedNamespace}}}},

@@ -9,11 +9,13 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // attemptTimeout limits one attempt, in addition to its wait limit.
@@ -34,9 +36,9 @@ func newEndpoints(urls []string) []*endpoint {
 	all := make([]*endpoint, len(urls))
 	for i, u := range urls {
 		all[i] = &endpoint{
-			locks:    holdfastv1connect.NewLockServiceClient(client, u),
-			sessions: holdfastv1connect.NewSessionServiceClient(client, u),
-			cluster:  holdfastv1connect.NewClusterServiceClient(client, u),
+			locks:    holdfastv1connect.NewLockServiceClient(rpcclient.New(client, u)),
+			sessions: holdfastv1connect.NewSessionServiceClient(rpcclient.New(client, u)),
+			cluster:  holdfastv1connect.NewClusterServiceClient(rpcclient.New(client, u)),
 		}
 	}
 	return all
@@ -91,7 +93,7 @@ func reason(err error) v1.ErrorReason {
 	var ce *connect.Error
 	if errors.As(err, &ce) {
 		for _, d := range ce.Details() {
-			if v, err := d.Value(); err == nil {
+			if v, err := connectproto.UnmarshalErrorDetail(d); err == nil {
 				if e, ok := v.(*v1.Error); ok {
 					return e.GetReason()
 				}

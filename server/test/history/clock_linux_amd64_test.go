@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // HF-14.10, HF-17.5, HF-20.3: the clock is wrong in a running node, and then in one that starts.
@@ -45,7 +46,7 @@ func TestWrongClockDeletesNothing(t *testing.T) {
 // refusedTokenCreation returns the message with which the first node refuses to create an API token.
 func (c *cluster) refusedTokenCreation() string {
 	c.t.Helper()
-	_, err := holdfastv1connect.NewAuthServiceClient(c.AdminClient(), c.Nodes[0].ClientURL).CreateToken(c.ctx, &v1.CreateTokenRequest{Name: "late"})
+	_, err := holdfastv1connect.NewAuthServiceClient(rpcclient.New(c.AdminClient(), c.Nodes[0].ClientURL)).CreateToken(c.ctx, &v1.CreateTokenRequest{Name: "late"})
 	if err == nil {
 		c.t.Fatal("created a token by a wrong clock")
 	}

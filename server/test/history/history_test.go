@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/snapshot"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -143,7 +144,7 @@ func TestIncidentSurvivesCrash(t *testing.T) {
 	var got []int64
 	req := &v1.GetHistoryRequest{Name: "busy", PageSize: uint32(len(tokens)/7 + 1), Stale: true}
 	for i := 0; i == 0 || req.GetPageToken() != ""; i++ { // like a load balancer
-		page, err := holdfastv1connect.NewHistoryServiceClient(c.AdminClient(), c.Nodes[i%3].ClientURL).GetHistory(c.ctx, req)
+		page, err := holdfastv1connect.NewHistoryServiceClient(rpcclient.New(c.AdminClient(), c.Nodes[i%3].ClientURL)).GetHistory(c.ctx, req)
 		c.check(err)
 		for _, in := range page.GetIntervals() {
 			got = append(got, in.GetFencingToken())

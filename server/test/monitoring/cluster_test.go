@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // canary is in the names and paths that the clients choose. It must not appear in any label.
@@ -83,7 +84,7 @@ func (c cluster) exercise(t *testing.T) {
 
 	// Some series are created by their first event, so repeated calls must go to the same node.
 	url := c.Nodes[0].ClientURL
-	locks := holdfastv1connect.NewLockServiceClient(c.AdminClient(), url)
+	locks := holdfastv1connect.NewLockServiceClient(rpcclient.New(c.AdminClient(), url))
 	for range 2 { // The second request waits and times out.
 		_, err := locks.Acquire(t.Context(), &v1.AcquireRequest{Namespace: canary, Name: canary, Wait: durationpb.New(200 * time.Millisecond)})
 		check(t, err)

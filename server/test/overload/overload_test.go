@@ -10,11 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -162,7 +163,7 @@ func (c *cluster) status() *v1.GetStatusResponse {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Second)
 	defer cancel()
-	client := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), c.Nodes[0].ClientURL, connect.WithProtoJSON())
+	client := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.AdminClient(), c.Nodes[0].ClientURL, connecthttp.WithProtoJSON()))
 	resp, err := client.GetStatus(ctx, &v1.GetStatusRequest{})
 	check(c.t, err)
 	return resp

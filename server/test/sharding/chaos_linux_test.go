@@ -18,6 +18,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 const shortRunMoves = 4
@@ -276,7 +277,7 @@ func (r *chaosRun) awaitSuccessor(c *devcluster.Cluster, old *devcluster.Node) {
 		}
 		url := anyURL(c)
 		if url != old.ClientURL {
-			res, err := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), url).AwaitLeader(ctx, &v1.AwaitLeaderRequest{})
+			res, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.AdminClient(), url)).AwaitLeader(ctx, &v1.AwaitLeaderRequest{})
 			if err != nil || !slices.Contains([]string{"", old.ClientURL}, res.GetCluster().GetLeader()) {
 				return err
 			}
@@ -299,7 +300,7 @@ func TestChaosControlIsCaught(t *testing.T) {
 	net.partitioned.Store(member)
 	b.restore(member, backup)
 	b.eventually(func(ctx context.Context) error {
-		status, err := holdfastv1connect.NewClusterServiceClient(member.AdminClient(), anyURL(member)).GetStatus(ctx, &v1.GetStatusRequest{})
+		status, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(member.AdminClient(), anyURL(member))).GetStatus(ctx, &v1.GetStatusRequest{})
 		if status.GetGraceRemaining().AsDuration() > 0 {
 			return errors.New("the grace period has not ended")
 		}

@@ -15,12 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -150,14 +152,14 @@ func (b *testbed) sdk(namespace string, endpoints []string, options ...holdfast.
 func anyURL(c *devcluster.Cluster) string { return c.Nodes[rand.IntN(len(c.Nodes))].ClientURL }
 
 func namespaceService(c *devcluster.Cluster) holdfastv1connect.NamespaceServiceClient {
-	return holdfastv1connect.NewNamespaceServiceClient(c.AdminClient(), anyURL(c))
+	return holdfastv1connect.NewNamespaceServiceClient(rpcclient.New(c.AdminClient(), anyURL(c)))
 }
 
 // reasonOf returns the server's reason for an error, which is unspecified if there is none.
 func reasonOf(err error) v1.ErrorReason {
 	if failure := new(connect.Error); errors.As(err, &failure) {
 		for _, d := range failure.Details() {
-			value, _ := d.Value() // nil for a detail of an unknown type
+			value, _ := connectproto.UnmarshalErrorDetail(d) // nil for a detail of an unknown type
 			if detail, ok := value.(*v1.Error); ok {
 				return detail.GetReason()
 			}
@@ -170,7 +172,7 @@ func reasonOf(err error) v1.ErrorReason {
 func (b *testbed) leader(c *devcluster.Cluster) (leader *devcluster.Node) {
 	b.Helper()
 	b.eventually(func(ctx context.Context) error {
-		status, err := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), anyURL(c)).GetStatus(ctx, &v1.GetStatusRequest{})
+		status, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.AdminClient(), anyURL(c))).GetStatus(ctx, &v1.GetStatusRequest{})
 		voters, i := 0, -1
 		for _, m := range status.GetMembers() {
 			if m.GetReachable() && m.GetRole() != v1.MemberRole_MEMBER_ROLE_LEARNER {

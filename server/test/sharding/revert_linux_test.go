@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // HF-31.16: the holder never contacts the member again, so only the directory can reveal the revert.
@@ -19,7 +20,7 @@ func TestRevertedMemberProtectsForgottenHolder(t *testing.T) {
 	b := newTestbed(t, devcluster.GroupConfig{Clusters: 2, Config: devcluster.Config{Nodes: 1, ServerArgs: []string{"--grace-period=8s"}}}).start()
 	directory, member := b.clusters[0], b.clusters[1]
 	node, copied := member.Nodes[0], filepath.Join(b.dir, "copy")
-	locks := holdfastv1connect.NewLockServiceClient(member.AdminClient(), node.ClientURL)
+	locks := holdfastv1connect.NewLockServiceClient(rpcclient.New(member.AdminClient(), node.ClientURL))
 	acquire := func(ctx context.Context) (*v1.AcquireResponse, error) {
 		return locks.Acquire(ctx, &v1.AcquireRequest{Namespace: "billing", Name: "job"})
 	}
@@ -58,7 +59,7 @@ func TestRevertedDirectoryDoesNotServeMovedNamespace(t *testing.T) {
 	b := newTestbed(t, devcluster.GroupConfig{Clusters: 2, Config: devcluster.Config{Nodes: 1}}).start()
 	directory := b.clusters[0]
 	node, copied := directory.Nodes[0], filepath.Join(b.dir, "copy")
-	locks := holdfastv1connect.NewLockServiceClient(directory.AdminClient(), node.ClientURL)
+	locks := holdfastv1connect.NewLockServiceClient(rpcclient.New(directory.AdminClient(), node.ClientURL))
 	b.cli(directory, "namespace", "create", "billing", "--cluster", "c1")
 	node.Stop(b.ctx())
 	b.must(os.CopyFS(copied, os.DirFS(node.Dir)))

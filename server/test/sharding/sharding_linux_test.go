@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/regions"
 )
 
@@ -33,7 +34,7 @@ func (b *testbed) cycle(client *holdfast.Client, above int64) int64 {
 func (b *testbed) awaitRefusal(c *devcluster.Cluster, namespace string, want v1.ErrorReason) {
 	b.Helper()
 	b.eventually(func(ctx context.Context) error {
-		res, err := holdfastv1connect.NewLockServiceClient(c.AdminClient(), anyURL(c)).Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "job"})
+		res, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(c.AdminClient(), anyURL(c))).Acquire(ctx, &v1.AcquireRequest{Namespace: namespace, Name: "job"})
 		if err == nil {
 			b.Fatalf("%s serves %s: %v", c.Name, namespace, res)
 		}
@@ -46,7 +47,7 @@ func (b *testbed) awaitRefusal(c *devcluster.Cluster, namespace string, want v1.
 
 // createUser creates an API token in the directory cluster that may lock in one namespace.
 func (b *testbed) createUser(namespace string) holdfast.Option {
-	auth := holdfastv1connect.NewAuthServiceClient(b.clusters[0].AdminClient(), anyURL(b.clusters[0]))
+	auth := holdfastv1connect.NewAuthServiceClient(rpcclient.New(b.clusters[0].AdminClient(), anyURL(b.clusters[0])))
 	_, err := auth.SetPolicy(b.ctx(), &v1.SetPolicyRequest{Policy: &v1.Policy{Roles: []*v1.Role{{
 		Name: "workers", Subjects: []string{"token:worker"}, Rules: []*v1.Rule{{Actions: []string{"lock"}, Namespace: namespace}},
 	}}}})

@@ -12,7 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -59,7 +60,7 @@ func (c *counters) String() (text string) {
 type workload struct {
 	began   time.Time
 	http    *http.Client
-	auth    connect.ClientOption
+	auth    connect.ClientInterceptor
 	counts  counters
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -79,7 +80,7 @@ func startWorkload(b *testbed, net *network, namespaces ...string) *workload {
 	w := &workload{
 		began: time.Now(), lastGrant: map[[2]string]time.Duration{},
 		http: &http.Client{Transport: &http.Transport{TLSClientConfig: credentials.TLSConfig(), MaxIdleConnsPerHost: 8}, Timeout: maxTTL},
-		auth: connect.WithInterceptors(bearer(credentials.AdminToken)),
+		auth: bearer(credentials.AdminToken),
 	}
 	w.ctx, w.cancel = context.WithCancel(b.Context())
 	for _, namespace := range namespaces {
@@ -95,11 +96,12 @@ func startWorkload(b *testbed, net *network, namespaces ...string) *workload {
 	return w
 }
 
-func bearer(token string) connect.UnaryInterceptorFunc {
-	return func(next connect.UnaryFunc) connect.UnaryFunc {
-		return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
-			request.Header().Set("Authorization", "Bearer "+token)
-			return next(ctx, request)
+func bearer(token string) connect.ClientInterceptor {
+	return func(next connect.ClientFunc) connect.ClientFunc {
+		return func(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
+			info, _ := connect.CallInfoForClientContext(ctx)
+			info.RequestHeader().Set("Authorization", "Bearer "+token)
+			return next(ctx, spec)
 		}
 	}
 }
@@ -187,7 +189,7 @@ func trustedFor(ttl time.Duration) time.Duration { return ttl * 99 / 100 }
 func (w *workload) acquireRaw(c *devcluster.Cluster, namespace, lock string, ttl time.Duration) *rawGrant {
 	g := &rawGrant{
 		hold:  hold{client: rawName(c), namespace: namespace, lock: lock, requested: w.now()},
-		locks: holdfastv1connect.NewLockServiceClient(w.http, anyURL(c), w.auth),
+		locks: holdfastv1connect.NewLockServiceClient(connect.NewClient(connecthttp.NewTransport(w.http, anyURL(c)), w.auth)),
 	}
 	res, err := g.locks.Acquire(w.ctx, &v1.AcquireRequest{
 		Namespace: namespace, Name: lock, Ttl: durationpb.New(ttl), Wait: durationpb.New(2 * maxPause),

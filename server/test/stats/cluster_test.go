@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -16,6 +16,7 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -52,7 +53,7 @@ func statsAt(t *testing.T, node *devcluster.Node, stale bool) (resp *v1.GetStats
 	t.Helper()
 	eventually(t, node.Name+" to know a leader", func() bool {
 		var err error
-		resp, err = api.NewStatsServiceClient(http.DefaultClient, node.ClientURL).
+		resp, err = api.NewStatsServiceClient(rpcclient.New(http.DefaultClient, node.ClientURL)).
 			GetStats(t.Context(), &v1.GetStatsRequest{Prefix: "jobs", Window: durationpb.New(time.Hour), Stale: stale})
 		if connect.CodeOf(err) != connect.CodeUnavailable {
 			check(t, err)

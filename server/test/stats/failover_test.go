@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // HF-19.1, HF-19.3: a hold and a wait span the leader's death, and all nodes report the same figures.
@@ -103,7 +104,7 @@ func TestDisabledStatisticsKeepTheMetrics(t *testing.T) {
 	client := newClient(t, cluster)
 	_, err := client.Lock("a").Acquire(ctx)
 	check(t, err)
-	_, err = api.NewStatsServiceClient(http.DefaultClient, cluster.Nodes[0].ClientURL).GetStats(ctx, &v1.GetStatsRequest{})
+	_, err = api.NewStatsServiceClient(rpcclient.New(http.DefaultClient, cluster.Nodes[0].ClientURL)).GetStats(ctx, &v1.GetStatsRequest{})
 	if connect.CodeOf(err) != connect.CodeInvalidArgument || !strings.Contains(err.Error(), "disabled") {
 		t.Errorf("Stats returned %v, want an error that says that they are disabled", err)
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 const (
@@ -162,7 +163,7 @@ func (f *fixture) contend(t *testing.T, j job, run client, whileQueued func()) {
 }
 
 func (f *fixture) transferLeadership(t *testing.T, to string) {
-	cluster := holdfastv1connect.NewClusterServiceClient(http.DefaultClient, f.nodes[1].ClientURL)
+	cluster := holdfastv1connect.NewClusterServiceClient(rpcclient.New(http.DefaultClient, f.nodes[1].ClientURL))
 	_, err := cluster.TransferLeadership(t.Context(), &v1.TransferLeadershipRequest{NodeId: to})
 	must(t, err)
 }

@@ -6,7 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
@@ -19,15 +20,15 @@ import (
 type Protocol struct {
 	Name    string
 	http2   bool
-	options []connect.ClientOption
+	options []connecthttp.Option
 }
 
 // Protocols lists the protocols of Unary.
 var Protocols = []Protocol{
-	{Name: "JSON over HTTP/1.1", options: []connect.ClientOption{connect.WithProtoJSON()}},
+	{Name: "JSON over HTTP/1.1", options: []connecthttp.Option{connecthttp.WithProtoJSON()}},
 	{Name: "Connect over HTTP/1.1"},
 	{Name: "Connect over HTTP/2", http2: true},
-	{Name: "gRPC", http2: true, options: []connect.ClientOption{connect.WithGRPC()}},
+	{Name: "gRPC", http2: true, options: []connecthttp.Option{connecthttp.WithGRPC()}},
 }
 
 func (p Protocol) String() string { return p.Name }
@@ -42,9 +43,10 @@ func Unary(ctx context.Context, url string, protocol Protocol, callers int) (Sce
 	transport.Protocols.SetHTTP1(!protocol.http2)
 	transport.Protocols.SetUnencryptedHTTP2(protocol.http2)
 	client := &http.Client{Transport: transport}
-	options := append([]connect.ClientOption{connect.WithAcceptCompression("gzip", nil, nil)}, protocol.options...)
-	sessions := holdfastv1connect.NewSessionServiceClient(client, url, options...)
-	locks := holdfastv1connect.NewLockServiceClient(client, url, options...)
+	options := append([]connecthttp.Option{connecthttp.WithCompressors()}, protocol.options...)
+	rpc := connect.NewClient(connecthttp.NewTransport(client, url, options...))
+	sessions := holdfastv1connect.NewSessionServiceClient(rpc)
+	locks := holdfastv1connect.NewLockServiceClient(rpc)
 
 	s := Scenario{Callers: make([]load.Acquire, callers), Finish: func(context.Context, results.Values) error {
 		transport.CloseIdleConnections()

@@ -14,6 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/load"
 	"github.com/holdfast-dev/holdfast/conformance/bench/internal/proc"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -166,7 +169,8 @@ func (h *Holdfast) ClientEnv() []string {
 // Leader implements System. It fails unless all three nodes vote, because fewer would commit faster.
 func (h *Holdfast) Leader(ctx context.Context) (int, error) {
 	return h.findLeader(func(url string) (leads bool, err error) {
-		status, err := holdfastv1connect.NewClusterServiceClient(h.adminClient(), url).GetStatus(ctx, &v1.GetStatusRequest{})
+		client := connect.NewClient(connecthttp.NewTransport(h.adminClient(), url))
+		status, err := holdfastv1connect.NewClusterServiceClient(client).GetStatus(ctx, &v1.GetStatusRequest{})
 		if err != nil {
 			return false, err
 		}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -124,11 +123,10 @@ func saveBackup(ctx context.Context, env *cmdutil.Env, repo *backup.Repository) 
 	}
 	defer r.stream.Close()
 	info, err := repo.Receive(ctx, r)
-	if r.stream.Err() != nil {
-		cause := exit.From(cmp.Or(context.Cause(ctx), r.stream.Err()))
+	if r.err != nil {
+		cause := exit.From(cmp.Or(context.Cause(ctx), r.err))
 		err = exit.Errorf(cause.Code, "nothing was saved; repeat the command", "the backup was interrupted: %s", cause.Message)
 	}
-	cancel(nil) // otherwise Close would read the rest of the stream
 	return info, err
 }
 
@@ -148,8 +146,9 @@ func explainSaveError(ctx context.Context, env *cmdutil.Env, err error) error {
 
 // backupStream is an io.Reader for the response to SaveBackup.
 type backupStream struct {
-	stream  *connect.ServerStreamForClient[holdfastv1.SaveBackupResponse]
+	stream  holdfastv1connect.BackupServiceSaveBackupClientStream
 	rest    []byte
+	err     error // why the stream broke; nil after its regular end
 	bar     *output.ProgressBar
 	timeout time.Duration
 	cancel  context.CancelCauseFunc
@@ -176,11 +175,15 @@ func (r *backupStream) open(ctx context.Context, client holdfastv1connect.Backup
 func (r *backupStream) Read(p []byte) (int, error) {
 	if len(r.rest) == 0 {
 		defer r.startTimer().Stop()
-		if !r.stream.Receive() {
-			return 0, cmp.Or(r.stream.Err(), io.EOF)
+		part, err := r.stream.Receive()
+		if err != nil {
+			if !errors.Is(err, io.EOF) {
+				r.err = err
+			}
+			return 0, err
 		}
-		r.rest = r.stream.Msg().GetData()
-		r.bar.Set(r.stream.Msg().GetProgress())
+		r.rest = part.GetData()
+		r.bar.Set(part.GetProgress())
 	}
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]

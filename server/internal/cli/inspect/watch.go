@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"github.com/spf13/cobra"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -84,7 +85,7 @@ const streamIdleTimeout = 15 * time.Second
 func watchNode(ctx context.Context, env *cmdutil.Env, n *cmdutil.Node, request *holdfastv1.WatchLocksRequest,
 	idleTimeout time.Duration, done func() bool,
 ) (last *holdfastv1.WatchLocksResponse, err error) {
-	errUnresponsive := connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s is not responding", n.URL()))
+	errUnresponsive := connect.Errorf(connect.CodeUnavailable, "%s is not responding", n.URL())
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(idleTimeout, func() { cancel(errUnresponsive) })
@@ -99,9 +100,16 @@ func watchNode(ctx context.Context, env *cmdutil.Env, n *cmdutil.Node, request *
 		return last, err
 	}
 	defer func() { _ = stream.Close() }()
-	for stream.Receive() {
+	for {
+		event, err := stream.Receive()
+		if errors.Is(err, io.EOF) {
+			return last, exit.Errorf(exit.Unavailable,
+				"run the command again to watch from the current position", "the server closed the stream")
+		}
+		if err != nil {
+			return last, err
+		}
 		idle.Reset(idleTimeout)
-		event := stream.Msg()
 		last = event
 		if event.GetKind() == holdfastv1.LockEventKind_LOCK_EVENT_KIND_PROGRESS {
 			if request.GetCursor() == "" {
@@ -118,10 +126,6 @@ func watchNode(ctx context.Context, env *cmdutil.Env, n *cmdutil.Node, request *
 			return last, nil
 		}
 	}
-	if err := stream.Err(); err != nil {
-		return last, err
-	}
-	return last, exit.Errorf(exit.Unavailable, "run the command again to watch from the current position", "the server closed the stream")
 }
 
 // printEvent prints one event per line.

@@ -2,13 +2,15 @@ package inspect
 
 import (
 	"context"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -23,7 +25,7 @@ type stallingServer struct {
 }
 
 func (h *stallingServer) WatchLocks(ctx context.Context, r *holdfastv1.WatchLocksRequest,
-	s *connect.ServerStream[holdfastv1.WatchLocksResponse],
+	s holdfastv1connect.LockServiceWatchLocksServerStream,
 ) error {
 	if r.GetCursor() == "" && h.streams.Add(1) <= 20 {
 		err := s.Send(&holdfastv1.WatchLocksResponse{Kind: holdfastv1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, Cursor: "c1"})
@@ -36,7 +38,9 @@ func (h *stallingServer) WatchLocks(ctx context.Context, r *holdfastv1.WatchLock
 }
 
 func TestWatchResumesAfterIdleTimeout(t *testing.T) {
-	_, handler := holdfastv1connect.NewLockServiceHandler(&stallingServer{})
+	services, handler := connect.NewServer(), http.NewServeMux()
+	holdfastv1connect.RegisterLockServiceHandler(services, &stallingServer{})
+	connecthttp.Mount(handler, services)
 	server := httptest.NewServer(handler)
 	defer server.Close()
 	var out strings.Builder

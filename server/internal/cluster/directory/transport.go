@@ -10,12 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/proto"
 
 	dirv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1/directoryv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 const (
@@ -60,7 +61,7 @@ func NewHTTPTransport(credentials Credentials) *HTTPTransport {
 // Close closes the idle connections.
 func (t *HTTPTransport) Close() { t.pool.CloseIdleConnections() }
 
-// Do implements connect.HTTPClient.
+// Do implements connecthttp.HTTPClient.
 func (t *HTTPTransport) Do(r *http.Request) (*http.Response, error) {
 	token, err := t.credentials.Token()
 	if err != nil {
@@ -104,7 +105,7 @@ func (t *HTTPTransport) Call(ctx context.Context, endpoints []string, req proto.
 func (t *HTTPTransport) callEndpoint(ctx context.Context, endpoint string, req proto.Message) (proto.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	client := directoryv1connect.NewDirectoryServiceClient(t, endpoint, connect.WithReadMaxBytes(maxResponseBytes))
+	client := directoryv1connect.NewDirectoryServiceClient(rpcclient.New(t, endpoint, connecthttp.WithReadMaxBytes(maxResponseBytes)))
 	switch req := req.(type) {
 	case *dirv1.IdentifyRequest:
 		return client.Identify(ctx, req)

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -27,7 +27,7 @@ import (
 // Examine tests this node's connections, files and backup store. It returns within localTimeout.
 func (d *Doctor) Examine(ctx context.Context, req *peerv1.ExamineRequest) (*peerv1.ExamineResponse, error) {
 	if id := d.config.Node.ID(); req.GetNodeId() != id {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("the address belongs to node %s", id))
+		return nil, connect.Errorf(connect.CodeFailedPrecondition, "the address belongs to node %s", id)
 	}
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
@@ -89,7 +89,7 @@ func (d *Discovery) WaitingFor() error {
 func (d *Discovery) Describe(context.Context, *peerv1.DescribeRequest) (*peerv1.DescribeResponse, error) {
 	state := d.state.Load()
 	if state == nil {
-		return nil, connect.NewError(connect.CodeUnavailable, errors.New("node is starting"))
+		return nil, connect.NewError(connect.CodeUnavailable, "node is starting")
 	}
 	return d.describe(state), nil
 }

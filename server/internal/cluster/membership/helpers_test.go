@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
@@ -67,7 +70,9 @@ func startManager(t *testing.T, seed *Manager) *Manager {
 	})
 	t.Cleanup(m.peers.Close)
 
-	_, handler := peerv1connect.NewPeerServiceHandler(peerService{manager: m})
+	services, handler := connect.NewServer(), http.NewServeMux()
+	peerv1connect.RegisterPeerServiceHandler(services, peerService{manager: m})
+	connecthttp.Mount(handler, services)
 	server := &http.Server{Handler: handler, Protocols: new(http.Protocols)}
 	server.Protocols.SetUnencryptedHTTP2(true)
 	go func() { _ = server.Serve(port.HTTP()) }()

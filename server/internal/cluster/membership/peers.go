@@ -9,13 +9,14 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/router"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // Peers holds RPC clients for other nodes and the results of polling them. It is safe for
@@ -85,8 +86,7 @@ func (p *Peers) Client(addr string) peerv1connect.PeerServiceClient {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.clients[addr] == nil {
-		p.clients[addr] = peerv1connect.NewPeerServiceClient(p.pooled, "http://"+addr,
-			connect.WithAcceptCompression("gzip", nil, nil))
+		p.clients[addr] = peerv1connect.NewPeerServiceClient(rpcclient.New(p.pooled, "http://"+addr, connecthttp.WithCompressors()))
 	}
 	return p.clients[addr]
 }
@@ -102,10 +102,10 @@ func (p *Peers) Address(member raftnode.Member) string {
 }
 
 // PooledHTTP returns the HTTP client behind Client, for the other services on the peer port.
-func (p *Peers) PooledHTTP() connect.HTTPClient { return p.pooled }
+func (p *Peers) PooledHTTP() connecthttp.HTTPClient { return p.pooled }
 
 // UnpooledHTTP is like PooledHTTP, but its client dials for every call.
-func (p *Peers) UnpooledHTTP() connect.HTTPClient { return p.unpooled }
+func (p *Peers) UnpooledHTTP() connecthttp.HTTPClient { return p.unpooled }
 
 // PollSoon makes the Manager poll the members without waiting for its interval. It does not block, and
 // may be called before the Manager exists.
@@ -133,7 +133,7 @@ func (p *Peers) get(nodeID string) (peer, bool) {
 // unpooledClient returns a client that dials for every call. A pooled connection would keep
 // reaching the same node after the address has started to route to another.
 func (p *Peers) unpooledClient(addr string) peerv1connect.PeerServiceClient {
-	return peerv1connect.NewPeerServiceClient(p.unpooled, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
+	return peerv1connect.NewPeerServiceClient(rpcclient.New(p.unpooled, "http://"+addr, connecthttp.WithCompressors()))
 }
 
 const maxNonMembers = 8

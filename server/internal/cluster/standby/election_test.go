@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // group is a set of standbys with one-letter IDs. Later letters have longer logs.
@@ -72,7 +73,7 @@ func (fakeNode) Do(*http.Request) (*http.Response, error) { return nil, errors.N
 
 func (n fakeNode) Client(m raftnode.Member) peerv1connect.PromotionServiceClient {
 	if strings.Contains(n.down, m.ID) {
-		return peerv1connect.NewPromotionServiceClient(n, "http://localhost")
+		return peerv1connect.NewPromotionServiceClient(rpcclient.New(n, "http://localhost"))
 	}
 	return n.elections[m.ID]
 }

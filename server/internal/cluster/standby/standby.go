@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
@@ -136,8 +137,8 @@ func (l *local) Standbys() []raftnode.Member {
 }
 
 func (l *local) Client(m raftnode.Member) peerv1connect.PromotionServiceClient {
-	return peerv1connect.NewPromotionServiceClient(l.Peers.UnpooledHTTP(), "http://"+l.Peers.Address(m),
-		connect.WithAcceptCompression("gzip", nil, nil))
+	return peerv1connect.NewPromotionServiceClient(
+		rpcclient.New(l.Peers.UnpooledHTTP(), "http://"+l.Peers.Address(m), connecthttp.WithCompressors()))
 }
 
 func (l *local) LastIndex() uint64 {

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 func TestAdvanceKeepsConnectedSessions(t *testing.T) {
@@ -60,8 +61,8 @@ func TestAdvanceAppliesConsequencesInOrder(t *testing.T) {
 
 func TestAdvanceEndsSessionsWithoutAClient(t *testing.T) {
 	n := startNode(t)
-	sessions := holdfastv1connect.NewSessionServiceClient(ownClient, n.ClientURL())
-	locks := holdfastv1connect.NewLockServiceClient(ownClient, n.ClientURL())
+	sessions := holdfastv1connect.NewSessionServiceClient(rpcclient.New(ownClient, n.ClientURL()))
+	locks := holdfastv1connect.NewLockServiceClient(rpcclient.New(ownClient, n.ClientURL()))
 	opened, err := sessions.OpenSession(t.Context(), &v1.OpenSessionRequest{})
 	must(t, err)
 	for name, session := range map[string]uint64{"exited": opened.GetSessionId(), "detached": 0} {
@@ -72,9 +73,8 @@ func TestAdvanceEndsSessionsWithoutAClient(t *testing.T) {
 	defer exit()
 	events, err := sessions.Events(ctx, &v1.EventsRequest{SessionId: opened.GetSessionId()})
 	must(t, err)
-	if !events.Receive() {
-		t.Fatal(events.Err())
-	}
+	_, err = events.Receive()
+	must(t, err)
 	exit()
 	wait.Until(t, "the disconnection", func() bool { return !n.controls.sessions.connected(lockcmd.SessionID(opened.GetSessionId())) })
 	n.advance(30 * time.Second)

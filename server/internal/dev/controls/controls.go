@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
@@ -48,7 +48,9 @@ func (c *controls) WrapLog(log proposer.Log, node *raftnode.Node, p *proposer.Pr
 	return c.clock.attach(log, node, p)
 }
 
-func (c *controls) Interceptors() []connect.Interceptor { return []connect.Interceptor{&c.sessions} }
+func (c *controls) Interceptors() []connect.ServerInterceptor {
+	return []connect.ServerInterceptor{c.sessions.intercept}
+}
 
 func (c *controls) WrapHandler(running context.Context, next http.Handler) http.Handler {
 	next = c.links.wrap(running, next)

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // holdTTL is the longest TTL (HF-2.1). Only real time counts toward it, because the session is connected.
@@ -27,13 +28,13 @@ func hold(ctx context.Context, node string, query url.Values) (string, error) {
 	if query.Get("shared") == "true" {
 		mode = v1.Mode_MODE_SHARED
 	}
-	opened, err := holdfastv1connect.NewSessionServiceClient(ownClient, node).OpenSession(ctx,
+	opened, err := holdfastv1connect.NewSessionServiceClient(rpcclient.New(ownClient, node)).OpenSession(ctx,
 		&v1.OpenSessionRequest{Namespace: query.Get("namespace"), Ttl: durationpb.New(holdTTL), Metadata: "test server"})
 	if err != nil {
 		return "", fmt.Errorf("cannot hold %.128q: %w", name, err)
 	}
 	session := strconv.FormatUint(opened.GetSessionId(), 10)
-	acquired, err := holdfastv1connect.NewLockServiceClient(ownClient, node).Acquire(ctx,
+	acquired, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(ownClient, node)).Acquire(ctx,
 		&v1.AcquireRequest{SessionId: opened.GetSessionId(), RequestId: 1, Name: name, Mode: mode})
 	if err == nil && acquired.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
 		err = fmt.Errorf("it is not free (%s)", acquired.GetOutcome())
@@ -51,7 +52,8 @@ func release(ctx context.Context, node, session string) error {
 	if err != nil {
 		return fmt.Errorf("invalid session ID %.64q", session)
 	}
-	_, err = holdfastv1connect.NewSessionServiceClient(ownClient, node).CloseSession(ctx, &v1.CloseSessionRequest{SessionId: id})
+	_, err = holdfastv1connect.NewSessionServiceClient(rpcclient.New(ownClient, node)).CloseSession(ctx,
+		&v1.CloseSessionRequest{SessionId: id})
 	if reason := apierror.Detail(err).GetReason(); reason == apierror.SessionExpired || reason == apierror.SessionNotFound {
 		return nil
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
@@ -49,29 +49,17 @@ func (ss *sessions) record(id uint64, w *linkWriter, streams int) {
 	ss.byID[lockcmd.SessionID(id)] = s
 }
 
-func (ss *sessions) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		resp, err := next(ctx, req)
-		if w := linkWriterFrom(ctx); err == nil && w != nil {
-			if opened, ok := resp.Any().(*v1.OpenSessionResponse); ok {
-				ss.record(opened.GetSessionId(), w, 0)
-			}
+func (ss *sessions) intercept(next connect.ServerFunc) connect.ServerFunc {
+	return func(ctx context.Context, spec connect.Spec, conn connect.ServerStream) error {
+		w := linkWriterFrom(ctx)
+		if spec.Procedure == holdfastv1connect.SessionServiceOpenSessionProcedure && w != nil {
+			return next(ctx, spec, openSessionCall{ServerStream: conn, sessions: ss, writer: w})
 		}
-		return resp, err
-	}
-}
-
-func (*sessions) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-func (ss *sessions) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		if conn.Spec().Procedure != holdfastv1connect.SessionServiceEventsProcedure {
-			return next(ctx, conn)
+		if spec.Procedure != holdfastv1connect.SessionServiceEventsProcedure {
+			return next(ctx, spec, conn)
 		}
-		stream := &eventStream{StreamingHandlerConn: conn, sessions: ss, writer: linkWriterFrom(ctx)}
-		err := next(ctx, stream)
+		stream := &eventStream{ServerStream: conn, sessions: ss, writer: w}
+		err := next(ctx, spec, stream)
 		if stream.session != 0 {
 			ss.record(stream.session, stream.writer, -1)
 		}
@@ -82,17 +70,29 @@ func (ss *sessions) WrapStreamingHandler(next connect.StreamingHandlerFunc) conn
 	}
 }
 
+// openSessionCall records the link over which a session is opened.
+type openSessionCall struct {
+	connect.ServerStream
+	sessions *sessions
+	writer   *linkWriter
+}
+
+func (c openSessionCall) Send(message any) error {
+	c.sessions.record(message.(*v1.OpenSessionResponse).GetSessionId(), c.writer, 0)
+	return c.ServerStream.Send(message)
+}
+
 // eventStream is a session's event stream. Over a link that is cut, it still reports that a deadline has passed.
 // A real client would know that from its own clock (HF-2.6), but an advance does not move that clock.
 type eventStream struct {
-	connect.StreamingHandlerConn
+	connect.ServerStream
 	sessions *sessions
 	writer   *linkWriter // nil for a direct client
 	session  uint64      // 0 until the request has been received
 }
 
 func (s *eventStream) Receive(message any) error {
-	err := s.StreamingHandlerConn.Receive(message)
+	err := s.ServerStream.Receive(message)
 	if req, ok := message.(*v1.EventsRequest); ok && err == nil && s.session == 0 && req.GetSessionId() != 0 {
 		s.session = req.GetSessionId()
 		s.sessions.record(s.session, s.writer, 1)
@@ -112,5 +112,5 @@ func (s *eventStream) Send(message any) error {
 			s.writer.deliverNextIfFirst() // a heartbeat renews nothing, and keeps the client from closing the stream
 		}
 	}
-	return s.StreamingHandlerConn.Send(message)
+	return s.ServerStream.Send(message)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/promotion"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
 	"github.com/holdfast-dev/holdfast/server/internal/parallel"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
@@ -273,7 +274,7 @@ func removeOldMember(ctx context.Context, others []*Node, fresh *Node) error {
 
 // removeMemberAt asks n to remove the member with the given peer address, if there is one.
 func (n *Node) removeMemberAt(ctx context.Context, address string) error {
-	client := holdfastv1connect.NewClusterServiceClient(n.client, n.ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(rpcclient.New(n.client, n.ClientURL))
 	status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 	if err == nil && !status.GetHealthy() {
 		return fmt.Errorf("%s reports no quorum", n.Name)
@@ -290,7 +291,7 @@ func (n *Node) removeMemberAt(ctx context.Context, address string) error {
 
 // waitAllVoters waits until every node is a voter, so that the cluster tolerates a failure.
 func (c *Cluster) waitAllVoters(ctx context.Context) error {
-	client := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), c.Nodes[0].ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.AdminClient(), c.Nodes[0].ClientURL))
 	for {
 		status, err := client.GetStatus(ctx, &holdfastv1.GetStatusRequest{})
 		if err == nil && status.GetHealthy() && promotion.CountVoters(status) >= len(c.Nodes) {

@@ -18,6 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
+
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
@@ -75,7 +78,9 @@ func fakeStatus(port int) {
 		status.Members[i] = &holdfastv1.Member{Role: holdfastv1.MemberRole_MEMBER_ROLE_FOLLOWER}
 	}
 	mux := http.NewServeMux()
-	mux.Handle(holdfastv1connect.NewClusterServiceHandler(fakeCluster{status: status}))
+	services := connect.NewServer()
+	holdfastv1connect.RegisterClusterServiceHandler(services, fakeCluster{status: status})
+	connecthttp.Mount(mux, services)
 	_ = http.ListenAndServe(address(port), mux)
 }
 

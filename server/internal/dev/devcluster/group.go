@@ -13,6 +13,7 @@ import (
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/parallel"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/sleep"
 )
 
@@ -130,7 +131,7 @@ func (g Group) WaitReady(ctx context.Context) error {
 	if len(g) == 1 {
 		return nil
 	}
-	client := holdfastv1connect.NewNamespaceServiceClient(g[0].AdminClient(), g[0].Nodes[0].ClientURL)
+	client := holdfastv1connect.NewNamespaceServiceClient(rpcclient.New(g[0].AdminClient(), g[0].Nodes[0].ClientURL))
 	notReady := func(c *holdfastv1.DirectoryCluster) bool { return !c.GetReady() }
 	for {
 		directory, err := client.GetDirectory(ctx, &holdfastv1.GetDirectoryRequest{})

@@ -10,12 +10,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"runtime/debug"
-	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
@@ -95,16 +94,9 @@ func ToConnect(detail *v1.Error) error {
 	if hint := detail.GetHint(); hint != "" {
 		message += " (hint: " + hint + ")"
 	}
-	out := connect.NewError(entry.code, errors.New(message))
-	if d, err := connect.NewErrorDetail(detail); err == nil {
-		out.AddDetail(d)
-	}
-	if detail.GetReason() == Unauthenticated {
-		out.Meta().Set("WWW-Authenticate", Challenge)
-	}
-	if after := detail.GetRetryAfter(); after != nil {
-		seconds := math.Ceil(after.AsDuration().Seconds())
-		out.Meta().Set("Retry-After", strconv.Itoa(int(seconds)))
+	out := connect.NewError(entry.code, message)
+	if d, err := connectproto.NewErrorDetail(detail); err == nil {
+		out = out.WithDetail(d)
 	}
 	return out
 }
@@ -120,7 +112,7 @@ func Detail(err error) *v1.Error {
 		return nil
 	}
 	for _, d := range connectErr.Details() {
-		if value, err := d.Value(); err == nil {
+		if value, err := connectproto.UnmarshalErrorDetail(d); err == nil {
 			if detail, ok := value.(*v1.Error); ok {
 				return detail
 			}

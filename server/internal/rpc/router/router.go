@@ -152,7 +152,7 @@ func (r *Router) attemptCall(ctx context.Context, call *peerv1.Call, commands []
 	}
 }
 
-// recoverPanic runs work and returns INTERNAL if it panics. connect.WithRecover covers only the
+// recoverPanic runs work and returns INTERNAL if it panics. An interceptor covers only the
 // handler's goroutine, so every other goroutine that works on a request must use recoverPanic.
 func (r *Router) recoverPanic(name string, work func()) (err *v1.Error) {
 	defer func() {

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connectproto"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -31,7 +32,7 @@ func call[Req, Resp any](ctx context.Context, c *admin.Client, method func(api.A
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return holdfast.Call(ctx, c.RPCClient, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (Resp, error) {
-		return method(api.NewAuthServiceClient(n, n.URL()), ctx, req)
+		return method(api.NewAuthServiceClient(n.Client()), ctx, req)
 	})
 }
 
@@ -39,7 +40,7 @@ func call[Req, Resp any](ctx context.Context, c *admin.Client, method func(api.A
 func invalidArgument(err error) *v1.Error {
 	if failure, ok := errors.AsType[*connect.Error](err); ok {
 		for _, detail := range failure.Details() {
-			value, _ := detail.Value() // nil for a detail of an unknown type
+			value, _ := connectproto.UnmarshalErrorDetail(detail) // nil for a detail of an unknown type
 			if e, ok := value.(*v1.Error); ok && e.GetReason() == v1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT {
 				return e
 			}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -95,7 +95,7 @@ func TestNextRestart(t *testing.T) {
 }
 
 func TestNextRestartWithoutAStatus(t *testing.T) {
-	rejected := connect.NewError(connect.CodeUnauthenticated, errors.New("unknown token"))
+	rejected := connect.NewError(connect.CodeUnauthenticated, "unknown token")
 	for _, c := range []struct {
 		servers string
 		err     error

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -70,7 +70,7 @@ func (p *pass) askServers(ctx context.Context) {
 	errs := make([]error, len(endpoints))
 	for i, endpoint := range endpoints {
 		wg.Go(func() {
-			node := holdfastv1connect.NewClusterServiceClient(endpoint, endpoint.URL())
+			node := holdfastv1connect.NewClusterServiceClient(endpoint.Client())
 			status, err := node.GetStatus(ctx, &v1.GetStatusRequest{})
 			mu.Lock()
 			defer mu.Unlock()

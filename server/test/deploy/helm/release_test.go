@@ -200,7 +200,7 @@ func callCluster[Req, Resp any](r *release, c client, method func(api.ClusterSer
 	ctx, cancel := context.WithTimeout(r.t.Context(), timeout)
 	defer cancel()
 	return holdfast.Call(ctx, c.rpc, holdfast.CallOptions{Idempotent: true}, func(ctx context.Context, n holdfast.Node) (Resp, error) {
-		return method(api.NewClusterServiceClient(n, n.URL()), ctx, req)
+		return method(api.NewClusterServiceClient(n.Client()), ctx, req)
 	})
 }
 

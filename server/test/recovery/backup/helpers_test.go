@@ -12,13 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
@@ -167,7 +168,7 @@ func (c *cluster) acquire(name string) (resp *v1.AcquireResponse) {
 	req := &v1.AcquireRequest{Name: name, Ttl: durationpb.New(time.Hour), Wait: durationpb.New(time.Minute), Nonce: rand.Text()}
 	var err error
 	eventually(c.t, "there is a leader", func() bool {
-		resp, err = api.NewLockServiceClient(c.AdminClient(), c.runningNode()).Acquire(c.context(), req)
+		resp, err = api.NewLockServiceClient(rpcclient.New(c.AdminClient(), c.runningNode())).Acquire(c.context(), req)
 		return connect.CodeOf(err) != connect.CodeUnavailable
 	})
 	if resp.GetGrant() == nil {
@@ -181,7 +182,7 @@ func (c *cluster) awaitStatus(condition string, ok func(*v1.BackupStatus) bool) 
 	c.t.Helper()
 	eventually(c.t, condition, func() bool {
 		var err error
-		status, err = api.NewClusterServiceClient(c.AdminClient(), c.runningNode()).GetStatus(c.context(), &v1.GetStatusRequest{})
+		status, err = api.NewClusterServiceClient(rpcclient.New(c.AdminClient(), c.runningNode())).GetStatus(c.context(), &v1.GetStatusRequest{})
 		return err == nil && ok(status.GetBackup())
 	})
 	return status

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -74,7 +75,7 @@ func (c cluster) startNode(n *devcluster.Node) {
 }
 
 func (c cluster) locks(n *devcluster.Node) holdfastv1connect.LockServiceClient {
-	return holdfastv1connect.NewLockServiceClient(c.AdminClient(), n.ClientURL)
+	return holdfastv1connect.NewLockServiceClient(rpcclient.New(c.AdminClient(), n.ClientURL))
 }
 
 // acquire uses an implicit session with a TTL of five minutes. It returns once n has applied the result.
@@ -104,7 +105,7 @@ func (c cluster) expectBlocker(n *devcluster.Node, name string, kind v1.BlockerK
 
 func (c cluster) status(n *devcluster.Node) *v1.GetStatusResponse {
 	c.t.Helper()
-	res, err := holdfastv1connect.NewClusterServiceClient(c.AdminClient(), n.ClientURL).GetStatus(bounded(c.t), &v1.GetStatusRequest{})
+	res, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.AdminClient(), n.ClientURL)).GetStatus(bounded(c.t), &v1.GetStatusRequest{})
 	check(c.t, err)
 	return res
 }

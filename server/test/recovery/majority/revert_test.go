@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/clockshift"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // run returns the output of a CLI command, whatever its exit status.
@@ -91,8 +92,8 @@ func TestRevertOfAllDisks(t *testing.T) {
 			stream, err := client.Events(bounded(t), &v1.EventsRequest{SessionId: id})
 			check(t, err)
 			defer stream.Close()
-			stream.Receive()
-			return stream.Err()
+			_, err = stream.Receive()
+			return err
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -100,7 +101,7 @@ func TestRevertOfAllDisks(t *testing.T) {
 			nodes := newCluster(t, withGrace(c.nodes)).start()
 			n := nodes.Nodes[0]
 			present := func(id uint64) {
-				err := c.present(t, holdfastv1connect.NewSessionServiceClient(nodes.AdminClient(), n.ClientURL), id)
+				err := c.present(t, holdfastv1connect.NewSessionServiceClient(rpcclient.New(nodes.AdminClient(), n.ClientURL)), id)
 				if connect.CodeOf(err) != connect.CodeNotFound {
 					t.Fatalf("session %d: got %v, want SESSION_NOT_FOUND", id, err)
 				}

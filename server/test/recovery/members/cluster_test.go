@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -160,7 +161,7 @@ func (c *cluster) eventually(what string, ok func() bool) {
 // status returns the leader's status, or nil if there is no leader.
 func (c *cluster) status() *v1.GetStatusResponse {
 	for _, url := range c.endpoints() {
-		status, err := holdfastv1connect.NewClusterServiceClient(c.http, url).GetStatus(c.t.Context(), &v1.GetStatusRequest{})
+		status, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.http, url)).GetStatus(c.t.Context(), &v1.GetStatusRequest{})
 		if err == nil && status.GetLeaderId() == status.GetNodeId() {
 			return status
 		}

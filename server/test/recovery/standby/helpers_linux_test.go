@@ -14,6 +14,7 @@ import (
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/regions"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
@@ -114,7 +115,7 @@ func (b *testbed) client() *holdfast.Client {
 
 // status returns nil if the node does not respond.
 func (b *testbed) status(n *devcluster.Node) *v1.GetStatusResponse {
-	status, _ := api.NewClusterServiceClient(b.Primary.AdminClient(), n.ClientURL).GetStatus(b.ctx, &v1.GetStatusRequest{})
+	status, _ := api.NewClusterServiceClient(rpcclient.New(b.Primary.AdminClient(), n.ClientURL)).GetStatus(b.ctx, &v1.GetStatusRequest{})
 	return status
 }
 

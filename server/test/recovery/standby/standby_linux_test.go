@@ -15,6 +15,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 )
 
@@ -171,7 +172,7 @@ func TestForcedPromotionFromSnapshot(t *testing.T) {
 			wg.Wait()
 		}
 	}
-	auth := api.NewAuthServiceClient(b.Primary.AdminClient(), b.Primary.Nodes[0].ClientURL)
+	auth := api.NewAuthServiceClient(rpcclient.New(b.Primary.AdminClient(), b.Primary.Nodes[0].ClientURL))
 	token, err := auth.CreateToken(b.ctx, &v1.CreateTokenRequest{Name: "app"})
 	b.check(err)
 	tokenFile := filepath.Join(b.dir, "app.token")

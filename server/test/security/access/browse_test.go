@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // HF-9.6, HF-9.7, HF-9.8, HF-9.9, HF-15.8
@@ -21,7 +22,7 @@ func TestBrowsingRevealsNoHiddenNames(t *testing.T) {
 	cred := c.jwt("lock", time.Hour)
 	wire := &recorder{HTTPClient: cred.http}
 	cred.http = wire
-	root, tenant, browser := c.root.at(c.leader), cred.at(c.follower), api.NewBrowseServiceClient(cred, c.follower.ClientURL())
+	root, tenant, browser := c.root.at(c.leader), cred.at(c.follower), api.NewBrowseServiceClient(rpcclient.New(cred, c.follower.ClientURL()))
 	test := canaryTest{t, root, tenant, tenant.open(ctx, ""), root.open(ctx, ""), root.open(ctx, canary)}
 
 	claims := []*v1.Claim{{Name: "unused/canary"}, {Name: "web/1"}}
@@ -40,7 +41,7 @@ func TestBrowsingRevealsNoHiddenNames(t *testing.T) {
 		}
 	}
 	req := &v1.PreviewRevokeRequest{SessionId: test.mixed, GrantId: mixed}
-	partial, full := must(browser.PreviewRevoke(ctx, req)), must(api.NewBrowseServiceClient(c.root, c.leader.ClientURL()).PreviewRevoke(ctx, req))
+	partial, full := must(browser.PreviewRevoke(ctx, req)), must(api.NewBrowseServiceClient(rpcclient.New(c.root, c.leader.ClientURL())).PreviewRevoke(ctx, req))
 	if partial.GetAllowed() || partial.GetNextTotal() != 1 || !full.GetAllowed() || full.GetNextTotal() != 2 {
 		t.Errorf("PreviewRevoke: the tenant got %v, and the administrator %v", partial, full)
 	}

@@ -12,12 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/redact"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // canary is part of every name, owner and text that the caller must not see.
@@ -25,7 +27,7 @@ const canary = "canary"
 
 // recorder keeps the headers and bodies of all responses. Only one goroutine may read responses.
 type recorder struct {
-	connect.HTTPClient
+	connecthttp.HTTPClient
 	seen bytes.Buffer
 }
 
@@ -54,15 +56,17 @@ func (c client) enqueue(t *testing.T, session uint64, req *v1.AcquireRequest) *v
 }
 
 // receiveUntil returns the first message whose text contains want.
-func receiveUntil[M any](t *testing.T, stream *connect.ServerStreamForClient[M], want string) *M {
+func receiveUntil[M any](t *testing.T, stream interface{ Receive() (*M, error) }, want string) *M {
 	t.Helper()
-	for stream.Receive() {
-		if strings.Contains(fmt.Sprint(stream.Msg()), want) {
-			return stream.Msg()
+	for {
+		message, err := stream.Receive()
+		if err != nil {
+			t.Fatalf("the stream ended before %q: %v", want, err)
+		}
+		if strings.Contains(fmt.Sprint(message), want) {
+			return message
 		}
 	}
-	t.Fatalf("the stream ended before %q: %v", want, stream.Err())
-	return nil
 }
 
 // canaryTest plays a tenant whose locks are entangled with locks that it may not read.
@@ -90,7 +94,7 @@ func TestResponsesRevealNoHiddenNames(t *testing.T) {
 	test.blockedByAncestor()
 	test.deadlock()
 	test.multiLock()
-	test.statistics(api.NewStatsServiceClient(cred, c.follower.ClientURL()))
+	test.statistics(api.NewStatsServiceClient(rpcclient.New(cred, c.follower.ClientURL())))
 	test.history()
 	wire.seen.WriteString(test.listings())
 	test.foreignSessions(cursor)
@@ -232,8 +236,8 @@ func (t canaryTest) foreignSessions(cursor string) {
 	must(t.root.RevokeSession(t.Context(), &v1.RevokeSessionRequest{SessionId: t.hidden, Reason: canary}))
 	for _, session := range []uint64{t.mixed, t.hidden} {
 		events := must(t.tenant.Events(t.Context(), &v1.EventsRequest{SessionId: session, Cursor: cursor}))
-		if events.Receive() || reasonOf(events.Err()) != apierror.PermissionDenied {
-			t.Errorf("Events: got %v, %v; want PERMISSION_DENIED", events.Msg(), events.Err())
+		if event, err := events.Receive(); reasonOf(err) != apierror.PermissionDenied {
+			t.Errorf("Events: got %v, %v; want PERMISSION_DENIED", event, err)
 		}
 		if _, err := t.tenant.RenewSession(t.Context(), &v1.RenewSessionRequest{SessionId: session}); reasonOf(err) != apierror.PermissionDenied {
 			t.Errorf("RenewSession: got %v, want PERMISSION_DENIED", err)

@@ -15,13 +15,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2/connecthttp"
 	"github.com/go-jose/go-jose/v4"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	api "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
@@ -33,7 +34,7 @@ type credential struct {
 	name   string
 	bearer string
 	cert   *pki.Certificate
-	http   connect.HTTPClient
+	http   connecthttp.HTTPClient
 }
 
 // handshakes bounds the connections that wait for a node. The tests call all methods at once, and a slow node would
@@ -77,9 +78,9 @@ type client struct {
 func (c *credential) at(node *serve.Server) client {
 	url := node.ClientURL()
 	return client{
-		api.NewHistoryServiceClient(c, url),
-		api.NewLockServiceClient(c, url), api.NewSessionServiceClient(c, url), api.NewAdminServiceClient(c, url),
-		api.NewClusterServiceClient(c, url), api.NewAuthServiceClient(c, url),
+		api.NewHistoryServiceClient(rpcclient.New(c, url)),
+		api.NewLockServiceClient(rpcclient.New(c, url)), api.NewSessionServiceClient(rpcclient.New(c, url)), api.NewAdminServiceClient(rpcclient.New(c, url)),
+		api.NewClusterServiceClient(rpcclient.New(c, url)), api.NewAuthServiceClient(rpcclient.New(c, url)),
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
@@ -153,25 +153,30 @@ func (m *matrix) testDenied(t *testing.T) {
 
 func (m *matrix) isUnauthenticated(cred *credential, err error) bool {
 	if m.noQuorum && cred.tokenID() != "" && connect.CodeOf(err) == connect.CodeUnavailable {
-		return connect.IsWireError(err) // The token could be one that this node has not learned about.
+		return responded(err) // The token could be one that this node has not learned about.
 	}
-	failure, ok := errors.AsType[*connect.Error](err)
-	return ok && failure.Code() == connect.CodeUnauthenticated && reasonOf(err) == apierror.Unauthenticated &&
-		failure.Meta().Get("WWW-Authenticate") == apierror.Challenge
+	failure, ok := errors.AsType[callError](err)
+	return ok && connect.CodeOf(err) == connect.CodeUnauthenticated && reasonOf(err) == apierror.Unauthenticated &&
+		failure.challenge == apierror.Challenge
 }
 
 func (m *matrix) isDenied(_ *credential, err error) bool {
 	if m.noQuorum && connect.CodeOf(err) == connect.CodeUnavailable {
-		return connect.IsWireError(err)
+		return responded(err)
 	}
 	return connect.CodeOf(err) == connect.CodePermissionDenied && reasonOf(err) == apierror.PermissionDenied
 }
 
 func reasonOf(err error) v1.ErrorReason { return apierror.Detail(err).GetReason() }
 
+func responded(err error) bool {
+	failure, _ := errors.AsType[callError](err)
+	return failure.responded
+}
+
 // isConnectionError reports whether a call failed without reaching a handler.
 func isConnectionError(err error) bool {
-	return err != nil && !connect.IsWireError(err) && apierror.Detail(err) == nil
+	return err != nil && !responded(err) && apierror.Detail(err) == nil
 }
 
 // testAllowed calls each method with the weakest role that is sufficient.

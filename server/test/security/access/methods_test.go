@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -14,6 +15,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // methodCase states who may call a method. It is deliberately independent of the server's own table.
@@ -130,13 +132,13 @@ func (c methodCase) allows(role string) bool {
 	return c.allowed != owner && (role == "admin" || slices.Contains(strings.Fields(c.allowed), role))
 }
 
-var protocols = map[string][]connect.ClientOption{
+var protocols = map[string][]connecthttp.Option{
 	"Connect proto":  nil,
-	"Connect JSON":   {connect.WithProtoJSON()},
-	"gRPC proto":     {connect.WithGRPC()},
-	"gRPC JSON":      {connect.WithGRPC(), connect.WithProtoJSON()},
-	"gRPC-Web proto": {connect.WithGRPCWeb()},
-	"gRPC-Web JSON":  {connect.WithGRPCWeb(), connect.WithProtoJSON()},
+	"Connect JSON":   {connecthttp.WithProtoJSON()},
+	"gRPC proto":     {connecthttp.WithGRPC()},
+	"gRPC JSON":      {connecthttp.WithGRPC(), connecthttp.WithProtoJSON()},
+	"gRPC-Web proto": {connecthttp.WithGRPCWeb()},
+	"gRPC-Web JSON":  {connecthttp.WithGRPCWeb(), connecthttp.WithProtoJSON()},
 }
 
 // method is an RPC that can be called without generated code.
@@ -178,33 +180,46 @@ func clientMethods() []method {
 // name returns the method's key in methodCases.
 func (m method) name() string { return m.path[strings.LastIndex(m.path, ".")+1:] }
 
-// call makes a request and returns its error. A stream succeeds if it delivers a message, and a batch if
-// its first operation does.
-func (m method) call(ctx context.Context, client connect.HTTPClient, url, protocol, body string) error {
-	request := connect.NewRequest(dynamicpb.NewMessage(m.input))
+// callError is the error of a call, with what the node's response said besides.
+type callError struct {
+	error
+	responded bool   // the node sent a response
+	challenge string // the WWW-Authenticate header
+}
+
+func (e callError) Unwrap() error { return e.error }
+
+// call makes a request and returns its error as a callError. A stream succeeds if it delivers a message, and a
+// batch if its first operation does.
+func (m method) call(ctx context.Context, client connecthttp.HTTPClient, url, protocol, body string) error {
+	request := dynamicpb.NewMessage(m.input)
 	if body != "" {
-		must(0, protojson.Unmarshal([]byte(body), request.Msg))
+		must(0, protojson.Unmarshal([]byte(body), request))
 	}
+	ctx, info := connect.NewClientContext(ctx)
+	err := m.send(ctx, rpcclient.New(client, url, protocols[protocol]...), request)
+	if err == nil {
+		return nil
+	}
+	exchange, _ := connecthttp.ClientInfoForContext(ctx)
+	return callError{err, exchange.ResponseStatus() != 0, info.ResponseHeader().Get("WWW-Authenticate")}
+}
+
+func (m method) send(ctx context.Context, client *connect.Client, request *dynamicpb.Message) error {
 	if m.name() == "LockService/Execute" {
-		resp, err := connect.NewClient[dynamicpb.Message, v1.ExecuteResponse](client, url+m.path, protocols[protocol]...).CallUnary(ctx, request)
-		if err != nil {
+		var resp v1.ExecuteResponse
+		if err := client.CallUnary(ctx, connect.Spec{Procedure: m.path}, request, &resp); err != nil {
 			return err
 		}
-		return apierror.ToConnect(resp.Msg.GetResults()[0].GetError())
+		return apierror.ToConnect(resp.GetResults()[0].GetError())
 	}
-	generic := connect.NewClient[dynamicpb.Message, emptypb.Empty](client, url+m.path, protocols[protocol]...)
 	if !m.streaming {
-		_, err := generic.CallUnary(ctx, request)
-		return err
+		return client.CallUnary(ctx, connect.Spec{Procedure: m.path}, request, &emptypb.Empty{})
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := generic.CallServerStream(ctx, request)
+	stream, err := client.CallServerStream(ctx, connect.Spec{Procedure: m.path, StreamType: connect.StreamTypeServer}, request)
 	if err != nil {
 		return err
 	}
-	stream.Receive()
-	cancel() // Close would otherwise wait for the stream to end.
 	defer stream.Close()
-	return stream.Err()
+	return stream.Receive(&emptypb.Empty{})
 }

@@ -12,12 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
@@ -129,7 +130,7 @@ func (m *matrix) testForwardedIdentities(t *testing.T) {
 				continue // No client can send this call, so it has no action.
 			}
 			for protocol, options := range protocols {
-				leader := peerv1connect.NewPeerServiceClient(node, "http://"+m.leader.PeerAddr(), options...)
+				leader := peerv1connect.NewPeerServiceClient(rpcclient.New(node, "http://"+m.leader.PeerAddr(), options...))
 				if got := fmt.Sprint(forward(t.Context(), leader, request)); !strings.Contains(got, "ERROR_REASON_"+want) {
 					t.Errorf("%v, %s: got %s, want %s", request, protocol, got, want)
 					break

@@ -5,20 +5,19 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-func expectEnd[M any](t *testing.T, stream *connect.ServerStreamForClient[M], want v1.ErrorReason) {
+func expectEnd[M any](t *testing.T, stream interface{ Receive() (*M, error) }, want v1.ErrorReason) {
 	t.Helper()
-	for stream.Receive() {
-		t.Log(stream.Msg())
+	message, err := stream.Receive()
+	for ; err == nil; message, err = stream.Receive() {
+		t.Log(message)
 	}
-	if reasonOf(stream.Err()) != want {
-		t.Errorf("the stream ended with %v, want %v", stream.Err(), want)
+	if reasonOf(err) != want {
+		t.Errorf("the stream ended with %v, want %v", err, want)
 	}
 }
 

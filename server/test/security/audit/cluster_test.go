@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/activity"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -50,7 +51,7 @@ func startCluster(t *testing.T, nodes int, args ...string) *cluster {
 	check(t, err)
 	t.Cleanup(c.killAll)
 	check(t, c.Start(ctx))
-	_, err = holdfastv1connect.NewAuthServiceClient(c.AdminClient(), c.Nodes[0].ClientURL).SetPolicy(ctx, &v1.SetPolicyRequest{Policy: &v1.Policy{
+	_, err = holdfastv1connect.NewAuthServiceClient(rpcclient.New(c.AdminClient(), c.Nodes[0].ClientURL)).SetPolicy(ctx, &v1.SetPolicyRequest{Policy: &v1.Policy{
 		Roles: []*v1.Role{{Name: "billing", Subjects: []string{"token:billing"}, Rules: []*v1.Rule{
 			{Actions: []string{"lock"}, Namespace: "default", Prefix: "payments"},
 		}}},

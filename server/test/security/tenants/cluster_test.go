@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
@@ -66,7 +67,7 @@ func startCluster(tb testing.TB, config devcluster.Config) *cluster {
 }
 
 func (c *cluster) admin() holdfastv1connect.AuthServiceClient {
-	return holdfastv1connect.NewAuthServiceClient(c.AdminClient(), c.Nodes[0].ClientURL)
+	return holdfastv1connect.NewAuthServiceClient(rpcclient.New(c.AdminClient(), c.Nodes[0].ClientURL))
 }
 
 func (c *cluster) createTenants() {
@@ -121,8 +122,8 @@ type rawClient struct {
 func (c *cluster) noisyClient(node *devcluster.Node) rawClient {
 	client := c.httpClient(noisy)
 	return rawClient{
-		holdfastv1connect.NewLockServiceClient(client, node.ClientURL),
-		holdfastv1connect.NewSessionServiceClient(client, node.ClientURL),
+		holdfastv1connect.NewLockServiceClient(rpcclient.New(client, node.ClientURL)),
+		holdfastv1connect.NewSessionServiceClient(rpcclient.New(client, node.ClientURL)),
 	}
 }
 

@@ -9,13 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // throttled reports whether the target node has counted a rejection with the given labels.
@@ -38,11 +39,12 @@ func TestQuotasApplyToEveryKindOfCall(t *testing.T) {
 		for i := range 2 {
 			stream, err := client.WatchLocks(ctx, &v1.WatchLocksRequest{Namespace: noisy})
 			check(t, err)
-			stream.Receive()
-			if (apierror.Detail(stream.Err()).GetReason() == apierror.QuotaExceeded) != (i == 1) {
-				t.Errorf("watch %d: %v", i, stream.Err())
+			_, err = stream.Receive()
+			if (apierror.Detail(err).GetReason() == apierror.QuotaExceeded) != (i == 1) {
+				t.Errorf("watch %d: %v", i, err)
 			}
 		}
+		ctx, info := connect.NewClientContext(ctx)
 		for limit, call := range map[string]func() (any, error){
 			"reads":  func() (any, error) { return client.GetLock(ctx, &v1.GetLockRequest{Namespace: noisy, Name: "a"}) },
 			"writes": func() (any, error) { return client.Acquire(ctx, &v1.AcquireRequest{Namespace: noisy, Name: "a"}) },
@@ -51,8 +53,7 @@ func TestQuotasApplyToEveryKindOfCall(t *testing.T) {
 			for i := 0; i < 20 && err == nil; i++ {
 				_, err = call()
 			}
-			rejection, ok := errors.AsType[*connect.Error](err)
-			if !ok || rejection.Meta().Get("Retry-After") != "1" || !c.throttled(`limit="`+limit+`",quota="*",scope="namespace"`) {
+			if err == nil || info.ResponseHeader().Get("Retry-After") != "1" || !c.throttled(`limit="`+limit+`",quota="*",scope="namespace"`) {
 				t.Fatalf("%s: got %v, want a counted rejection with Retry-After", limit, err)
 			}
 			<-time.After(apierror.Detail(err).GetRetryAfter().AsDuration())
@@ -89,7 +90,7 @@ func TestSDKWaitsForItsRate(t *testing.T) {
 func TestFailedAuthenticationsAreDelayed(t *testing.T) {
 	c := startCluster(t, devcluster.Config{Nodes: 1, Secure: true})
 	valid, request := c.httpClient(quiet), &v1.GetLockRequest{Namespace: quiet, Name: "a"}
-	forged := holdfastv1connect.NewLockServiceClient(bearer{valid.transport, "forged"}, c.target().ClientURL)
+	forged := holdfastv1connect.NewLockServiceClient(rpcclient.New(bearer{valid.transport, "forged"}, c.target().ClientURL))
 	ctx, delayed := context.WithCancel(t.Context())
 	defer delayed()
 	repeat(ctx, 20_000, 16, func() error {
@@ -100,7 +101,7 @@ func TestFailedAuthenticationsAreDelayed(t *testing.T) {
 		if t.Failed() || time.Since(start) >= time.Second {
 			delayed()
 		}
-		_, err := holdfastv1connect.NewLockServiceClient(valid, c.target().ClientURL).GetLock(t.Context(), request)
+		_, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(valid, c.target().ClientURL)).GetLock(t.Context(), request)
 		if err != nil {
 			t.Errorf("valid token: %v", err)
 		}
@@ -121,7 +122,7 @@ func TestProbesDoNotDrainAnotherNamespace(t *testing.T) {
 			t.Errorf("probe of %s: %v", name, err)
 		}
 	}
-	owner := holdfastv1connect.NewLockServiceClient(c.httpClient(quiet), c.target().ClientURL)
+	owner := holdfastv1connect.NewLockServiceClient(rpcclient.New(c.httpClient(quiet), c.target().ClientURL))
 	_, err := owner.GetLock(t.Context(), &v1.GetLockRequest{Namespace: quiet, Name: "a"})
 	check(t, err)
 }
@@ -129,7 +130,7 @@ func TestProbesDoNotDrainAnotherNamespace(t *testing.T) {
 // HF-16.6
 func TestStatusIsLimitedWithoutMonitorAction(t *testing.T) {
 	c := startCluster(t, devcluster.Config{Nodes: 1, Secure: true})
-	client := holdfastv1connect.NewClusterServiceClient(c.httpClient(noisy), c.target().ClientURL)
+	client := holdfastv1connect.NewClusterServiceClient(rpcclient.New(c.httpClient(noisy), c.target().ClientURL))
 	ctx, limited := context.WithCancel(t.Context())
 	defer limited()
 	served := repeat(ctx, 20_000, 16, func() error {

@@ -4,11 +4,12 @@ import (
 	"net/http"
 	"strings"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
 
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
 
 // Node is one endpoint, with a method for each RPC of the API.
@@ -30,18 +31,19 @@ type Node struct {
 
 func newNode(endpoint holdfast.Node) *Node {
 	n := &Node{Node: endpoint}
-	n.AdminServiceClient = holdfastv1connect.NewAdminServiceClient(n, n.URL())
-	n.AuditServiceClient = holdfastv1connect.NewAuditServiceClient(n, n.URL())
-	n.AuthServiceClient = holdfastv1connect.NewAuthServiceClient(n, n.URL())
-	n.BackupServiceClient = holdfastv1connect.NewBackupServiceClient(n, n.URL())
-	n.BrowseServiceClient = holdfastv1connect.NewBrowseServiceClient(n, n.URL())
-	n.ClusterServiceClient = holdfastv1connect.NewClusterServiceClient(n, n.URL())
-	n.EncryptionServiceClient = holdfastv1connect.NewEncryptionServiceClient(n, n.URL())
-	n.HistoryServiceClient = holdfastv1connect.NewHistoryServiceClient(n, n.URL())
-	n.LockServiceClient = holdfastv1connect.NewLockServiceClient(n, n.URL())
-	n.NamespaceServiceClient = holdfastv1connect.NewNamespaceServiceClient(n, n.URL())
-	n.SessionServiceClient = holdfastv1connect.NewSessionServiceClient(n, n.URL())
-	n.StatsServiceClient = holdfastv1connect.NewStatsServiceClient(n, n.URL())
+	client := rpcclient.New(n, n.URL())
+	n.AdminServiceClient = holdfastv1connect.NewAdminServiceClient(client)
+	n.AuditServiceClient = holdfastv1connect.NewAuditServiceClient(client)
+	n.AuthServiceClient = holdfastv1connect.NewAuthServiceClient(client)
+	n.BackupServiceClient = holdfastv1connect.NewBackupServiceClient(client)
+	n.BrowseServiceClient = holdfastv1connect.NewBrowseServiceClient(client)
+	n.ClusterServiceClient = holdfastv1connect.NewClusterServiceClient(client)
+	n.EncryptionServiceClient = holdfastv1connect.NewEncryptionServiceClient(client)
+	n.HistoryServiceClient = holdfastv1connect.NewHistoryServiceClient(client)
+	n.LockServiceClient = holdfastv1connect.NewLockServiceClient(client)
+	n.NamespaceServiceClient = holdfastv1connect.NewNamespaceServiceClient(client)
+	n.SessionServiceClient = holdfastv1connect.NewSessionServiceClient(client)
+	n.StatsServiceClient = holdfastv1connect.NewStatsServiceClient(client)
 	return n
 }
 
@@ -51,8 +53,8 @@ func (n *Node) Do(req *http.Request) (*http.Response, error) {
 	// Connect ignores the body of this response if the call is a stream.
 	if err == nil && resp.StatusCode == http.StatusBadRequest && strings.HasPrefix(resp.Header.Get("Upgrade"), "TLS/") {
 		resp.Body.Close()
-		return nil, connect.NewError(connect.CodeUnimplemented,
-			exit.Usagef("use https://"+req.URL.Host+" as the endpoint", "%s requires TLS", req.URL.Host))
+		usage := exit.Usagef("use https://"+req.URL.Host+" as the endpoint", "%s requires TLS", req.URL.Host)
+		return nil, connect.NewError(connect.CodeUnimplemented, usage.Error()).WithCause(usage)
 	}
 	return resp, err
 }

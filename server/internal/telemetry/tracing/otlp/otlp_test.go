@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -18,7 +19,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"connectrpc.com/connect"
+	"connectrpc.com/connect/v2"
+	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
@@ -78,9 +80,12 @@ func newCollector(t *testing.T, first http.HandlerFunc) *collector {
 	const grpcPath = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/traces", func(http.ResponseWriter, *http.Request) {})
-	mux.Handle(grpcPath, connect.NewUnaryHandlerSimple(grpcPath, func(context.Context, *emptypb.Empty) (*emptypb.Empty, error) {
-		return &emptypb.Empty{}, nil
-	}))
+	services := connect.NewServer()
+	services.Register(connect.Method{Spec: connect.Spec{Procedure: grpcPath},
+		Handler: func(_ context.Context, _ connect.Spec, stream connect.ServerStream) error {
+			return errors.Join(stream.Receive(&emptypb.Empty{}), stream.Send(&emptypb.Empty{}))
+		}})
+	connecthttp.Mount(mux, services)
 	c := &collector{}
 	c.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c.header.Store(&r.Header)

@@ -5,56 +5,102 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AdminServiceName is the fully-qualified name of the AdminService service.
 	AdminServiceName = "holdfast.v1.AdminService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AdminServiceRevokeGrantProcedure is the fully-qualified name of the AdminService's RevokeGrant
-	// RPC.
+	// AdminServiceRevokeGrantProcedure is the procedure name of the AdminService's RevokeGrant RPC.
 	AdminServiceRevokeGrantProcedure = "/holdfast.v1.AdminService/RevokeGrant"
-	// AdminServiceRevokeSessionProcedure is the fully-qualified name of the AdminService's
-	// RevokeSession RPC.
+	// AdminServiceRevokeSessionProcedure is the procedure name of the AdminService's RevokeSession RPC.
 	AdminServiceRevokeSessionProcedure = "/holdfast.v1.AdminService/RevokeSession"
-	// AdminServiceRequestReleaseProcedure is the fully-qualified name of the AdminService's
-	// RequestRelease RPC.
-	AdminServiceRequestReleaseProcedure = "/holdfast.v1.AdminService/RequestRelease"
-	// AdminServiceClearTombstoneProcedure is the fully-qualified name of the AdminService's
-	// ClearTombstone RPC.
-	AdminServiceClearTombstoneProcedure = "/holdfast.v1.AdminService/ClearTombstone"
-	// AdminServiceFreezeProcedure is the fully-qualified name of the AdminService's Freeze RPC.
-	AdminServiceFreezeProcedure = "/holdfast.v1.AdminService/Freeze"
-	// AdminServiceThawProcedure is the fully-qualified name of the AdminService's Thaw RPC.
-	AdminServiceThawProcedure = "/holdfast.v1.AdminService/Thaw"
-	// AdminServiceListFreezesProcedure is the fully-qualified name of the AdminService's ListFreezes
+	// AdminServiceRequestReleaseProcedure is the procedure name of the AdminService's RequestRelease
 	// RPC.
+	AdminServiceRequestReleaseProcedure = "/holdfast.v1.AdminService/RequestRelease"
+	// AdminServiceClearTombstoneProcedure is the procedure name of the AdminService's ClearTombstone
+	// RPC.
+	AdminServiceClearTombstoneProcedure = "/holdfast.v1.AdminService/ClearTombstone"
+	// AdminServiceFreezeProcedure is the procedure name of the AdminService's Freeze RPC.
+	AdminServiceFreezeProcedure = "/holdfast.v1.AdminService/Freeze"
+	// AdminServiceThawProcedure is the procedure name of the AdminService's Thaw RPC.
+	AdminServiceThawProcedure = "/holdfast.v1.AdminService/Thaw"
+	// AdminServiceListFreezesProcedure is the procedure name of the AdminService's ListFreezes RPC.
 	AdminServiceListFreezesProcedure = "/holdfast.v1.AdminService/ListFreezes"
-	// AdminServiceListDeadlocksProcedure is the fully-qualified name of the AdminService's
-	// ListDeadlocks RPC.
+	// AdminServiceListDeadlocksProcedure is the procedure name of the AdminService's ListDeadlocks RPC.
 	AdminServiceListDeadlocksProcedure = "/holdfast.v1.AdminService/ListDeadlocks"
+)
+
+var (
+	adminServiceRevokeGrantSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("RevokeGrant"),
+			Procedure:  AdminServiceRevokeGrantProcedure,
+		}
+	})
+	adminServiceRevokeSessionSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("RevokeSession"),
+			Procedure:  AdminServiceRevokeSessionProcedure,
+		}
+	})
+	adminServiceRequestReleaseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("RequestRelease"),
+			Procedure:  AdminServiceRequestReleaseProcedure,
+		}
+	})
+	adminServiceClearTombstoneSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("ClearTombstone"),
+			Procedure:  AdminServiceClearTombstoneProcedure,
+		}
+	})
+	adminServiceFreezeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("Freeze"),
+			Procedure:  AdminServiceFreezeProcedure,
+		}
+	})
+	adminServiceThawSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("Thaw"),
+			Procedure:  AdminServiceThawProcedure,
+		}
+	})
+	adminServiceListFreezesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("ListFreezes"),
+			Procedure:  AdminServiceListFreezesProcedure,
+		}
+	})
+	adminServiceListDeadlocksSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods().ByName("ListDeadlocks"),
+			Procedure:  AdminServiceListDeadlocksProcedure,
+		}
+	})
 )
 
 // AdminServiceClient is a client for the holdfast.v1.AdminService service.
@@ -86,150 +132,10 @@ type AdminServiceClient interface {
 	ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error)
 }
 
-// NewAdminServiceClient constructs a client for the holdfast.v1.AdminService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AdminServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	adminServiceMethods := v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods()
-	return &adminServiceClient{
-		revokeGrant: connect.NewClient[v1.RevokeGrantRequest, v1.RevokeGrantResponse](
-			httpClient,
-			baseURL+AdminServiceRevokeGrantProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("RevokeGrant")),
-			connect.WithClientOptions(opts...),
-		),
-		revokeSession: connect.NewClient[v1.RevokeSessionRequest, v1.RevokeSessionResponse](
-			httpClient,
-			baseURL+AdminServiceRevokeSessionProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("RevokeSession")),
-			connect.WithClientOptions(opts...),
-		),
-		requestRelease: connect.NewClient[v1.RequestReleaseRequest, v1.RequestReleaseResponse](
-			httpClient,
-			baseURL+AdminServiceRequestReleaseProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("RequestRelease")),
-			connect.WithClientOptions(opts...),
-		),
-		clearTombstone: connect.NewClient[v1.ClearTombstoneRequest, v1.ClearTombstoneResponse](
-			httpClient,
-			baseURL+AdminServiceClearTombstoneProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("ClearTombstone")),
-			connect.WithClientOptions(opts...),
-		),
-		freeze: connect.NewClient[v1.FreezeRequest, v1.FreezeResponse](
-			httpClient,
-			baseURL+AdminServiceFreezeProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("Freeze")),
-			connect.WithClientOptions(opts...),
-		),
-		thaw: connect.NewClient[v1.ThawRequest, v1.ThawResponse](
-			httpClient,
-			baseURL+AdminServiceThawProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("Thaw")),
-			connect.WithClientOptions(opts...),
-		),
-		listFreezes: connect.NewClient[v1.ListFreezesRequest, v1.ListFreezesResponse](
-			httpClient,
-			baseURL+AdminServiceListFreezesProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("ListFreezes")),
-			connect.WithClientOptions(opts...),
-		),
-		listDeadlocks: connect.NewClient[v1.ListDeadlocksRequest, v1.ListDeadlocksResponse](
-			httpClient,
-			baseURL+AdminServiceListDeadlocksProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("ListDeadlocks")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// adminServiceClient implements AdminServiceClient.
-type adminServiceClient struct {
-	revokeGrant    *connect.Client[v1.RevokeGrantRequest, v1.RevokeGrantResponse]
-	revokeSession  *connect.Client[v1.RevokeSessionRequest, v1.RevokeSessionResponse]
-	requestRelease *connect.Client[v1.RequestReleaseRequest, v1.RequestReleaseResponse]
-	clearTombstone *connect.Client[v1.ClearTombstoneRequest, v1.ClearTombstoneResponse]
-	freeze         *connect.Client[v1.FreezeRequest, v1.FreezeResponse]
-	thaw           *connect.Client[v1.ThawRequest, v1.ThawResponse]
-	listFreezes    *connect.Client[v1.ListFreezesRequest, v1.ListFreezesResponse]
-	listDeadlocks  *connect.Client[v1.ListDeadlocksRequest, v1.ListDeadlocksResponse]
-}
-
-// RevokeGrant calls holdfast.v1.AdminService.RevokeGrant.
-func (c *adminServiceClient) RevokeGrant(ctx context.Context, req *v1.RevokeGrantRequest) (*v1.RevokeGrantResponse, error) {
-	response, err := c.revokeGrant.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RevokeSession calls holdfast.v1.AdminService.RevokeSession.
-func (c *adminServiceClient) RevokeSession(ctx context.Context, req *v1.RevokeSessionRequest) (*v1.RevokeSessionResponse, error) {
-	response, err := c.revokeSession.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RequestRelease calls holdfast.v1.AdminService.RequestRelease.
-func (c *adminServiceClient) RequestRelease(ctx context.Context, req *v1.RequestReleaseRequest) (*v1.RequestReleaseResponse, error) {
-	response, err := c.requestRelease.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ClearTombstone calls holdfast.v1.AdminService.ClearTombstone.
-func (c *adminServiceClient) ClearTombstone(ctx context.Context, req *v1.ClearTombstoneRequest) (*v1.ClearTombstoneResponse, error) {
-	response, err := c.clearTombstone.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Freeze calls holdfast.v1.AdminService.Freeze.
-func (c *adminServiceClient) Freeze(ctx context.Context, req *v1.FreezeRequest) (*v1.FreezeResponse, error) {
-	response, err := c.freeze.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Thaw calls holdfast.v1.AdminService.Thaw.
-func (c *adminServiceClient) Thaw(ctx context.Context, req *v1.ThawRequest) (*v1.ThawResponse, error) {
-	response, err := c.thaw.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListFreezes calls holdfast.v1.AdminService.ListFreezes.
-func (c *adminServiceClient) ListFreezes(ctx context.Context, req *v1.ListFreezesRequest) (*v1.ListFreezesResponse, error) {
-	response, err := c.listFreezes.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListDeadlocks calls holdfast.v1.AdminService.ListDeadlocks.
-func (c *adminServiceClient) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error) {
-	response, err := c.listDeadlocks.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewAdminServiceClient constructs a client for the holdfast.v1.AdminService service. Multiple
+// service clients may share a single connect.Client.
+func NewAdminServiceClient(client *connect.Client) AdminServiceClient {
+	return &adminServiceClient{client: client}
 }
 
 // AdminServiceHandler is an implementation of the holdfast.v1.AdminService service.
@@ -261,116 +167,219 @@ type AdminServiceHandler interface {
 	ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error)
 }
 
-// NewAdminServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	adminServiceMethods := v1.File_holdfast_v1_admin_proto.Services().ByName("AdminService").Methods()
-	adminServiceRevokeGrantHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceRevokeGrantProcedure,
-		svc.RevokeGrant,
-		connect.WithSchema(adminServiceMethods.ByName("RevokeGrant")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAdminServiceHandler registers svc as the holdfast.v1.AdminService implementation on
+// server.
+func RegisterAdminServiceHandler(server *connect.Server, svc AdminServiceHandler) {
+	adapter := adminServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: adminServiceRevokeGrantSpec(), Handler: adapter.revokeGrant},
+		connect.Method{Spec: adminServiceRevokeSessionSpec(), Handler: adapter.revokeSession},
+		connect.Method{Spec: adminServiceRequestReleaseSpec(), Handler: adapter.requestRelease},
+		connect.Method{Spec: adminServiceClearTombstoneSpec(), Handler: adapter.clearTombstone},
+		connect.Method{Spec: adminServiceFreezeSpec(), Handler: adapter.freeze},
+		connect.Method{Spec: adminServiceThawSpec(), Handler: adapter.thaw},
+		connect.Method{Spec: adminServiceListFreezesSpec(), Handler: adapter.listFreezes},
+		connect.Method{Spec: adminServiceListDeadlocksSpec(), Handler: adapter.listDeadlocks},
 	)
-	adminServiceRevokeSessionHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceRevokeSessionProcedure,
-		svc.RevokeSession,
-		connect.WithSchema(adminServiceMethods.ByName("RevokeSession")),
-		connect.WithHandlerOptions(opts...),
-	)
-	adminServiceRequestReleaseHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceRequestReleaseProcedure,
-		svc.RequestRelease,
-		connect.WithSchema(adminServiceMethods.ByName("RequestRelease")),
-		connect.WithHandlerOptions(opts...),
-	)
-	adminServiceClearTombstoneHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceClearTombstoneProcedure,
-		svc.ClearTombstone,
-		connect.WithSchema(adminServiceMethods.ByName("ClearTombstone")),
-		connect.WithHandlerOptions(opts...),
-	)
-	adminServiceFreezeHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceFreezeProcedure,
-		svc.Freeze,
-		connect.WithSchema(adminServiceMethods.ByName("Freeze")),
-		connect.WithHandlerOptions(opts...),
-	)
-	adminServiceThawHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceThawProcedure,
-		svc.Thaw,
-		connect.WithSchema(adminServiceMethods.ByName("Thaw")),
-		connect.WithHandlerOptions(opts...),
-	)
-	adminServiceListFreezesHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceListFreezesProcedure,
-		svc.ListFreezes,
-		connect.WithSchema(adminServiceMethods.ByName("ListFreezes")),
-		connect.WithHandlerOptions(opts...),
-	)
-	adminServiceListDeadlocksHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceListDeadlocksProcedure,
-		svc.ListDeadlocks,
-		connect.WithSchema(adminServiceMethods.ByName("ListDeadlocks")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.AdminService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AdminServiceRevokeGrantProcedure:
-			adminServiceRevokeGrantHandler.ServeHTTP(w, r)
-		case AdminServiceRevokeSessionProcedure:
-			adminServiceRevokeSessionHandler.ServeHTTP(w, r)
-		case AdminServiceRequestReleaseProcedure:
-			adminServiceRequestReleaseHandler.ServeHTTP(w, r)
-		case AdminServiceClearTombstoneProcedure:
-			adminServiceClearTombstoneHandler.ServeHTTP(w, r)
-		case AdminServiceFreezeProcedure:
-			adminServiceFreezeHandler.ServeHTTP(w, r)
-		case AdminServiceThawProcedure:
-			adminServiceThawHandler.ServeHTTP(w, r)
-		case AdminServiceListFreezesProcedure:
-			adminServiceListFreezesHandler.ServeHTTP(w, r)
-		case AdminServiceListDeadlocksProcedure:
-			adminServiceListDeadlocksHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAdminServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAdminServiceHandler struct{}
 
 func (UnimplementedAdminServiceHandler) RevokeGrant(context.Context, *v1.RevokeGrantRequest) (*v1.RevokeGrantResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.RevokeGrant is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.RevokeGrant is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) RevokeSession(context.Context, *v1.RevokeSessionRequest) (*v1.RevokeSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.RevokeSession is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.RevokeSession is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) RequestRelease(context.Context, *v1.RequestReleaseRequest) (*v1.RequestReleaseResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.RequestRelease is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.RequestRelease is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) ClearTombstone(context.Context, *v1.ClearTombstoneRequest) (*v1.ClearTombstoneResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.ClearTombstone is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.ClearTombstone is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) Freeze(context.Context, *v1.FreezeRequest) (*v1.FreezeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.Freeze is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.Freeze is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) Thaw(context.Context, *v1.ThawRequest) (*v1.ThawResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.Thaw is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.Thaw is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) ListFreezes(context.Context, *v1.ListFreezesRequest) (*v1.ListFreezesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.ListFreezes is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.ListFreezes is not implemented")
 }
 
 func (UnimplementedAdminServiceHandler) ListDeadlocks(context.Context, *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AdminService.ListDeadlocks is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AdminService.ListDeadlocks is not implemented")
+}
+
+type adminServiceClient struct {
+	client *connect.Client
+}
+
+func (c *adminServiceClient) RevokeGrant(ctx context.Context, req *v1.RevokeGrantRequest) (*v1.RevokeGrantResponse, error) {
+	var res v1.RevokeGrantResponse
+	if err := c.client.CallUnary(ctx, adminServiceRevokeGrantSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) RevokeSession(ctx context.Context, req *v1.RevokeSessionRequest) (*v1.RevokeSessionResponse, error) {
+	var res v1.RevokeSessionResponse
+	if err := c.client.CallUnary(ctx, adminServiceRevokeSessionSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) RequestRelease(ctx context.Context, req *v1.RequestReleaseRequest) (*v1.RequestReleaseResponse, error) {
+	var res v1.RequestReleaseResponse
+	if err := c.client.CallUnary(ctx, adminServiceRequestReleaseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) ClearTombstone(ctx context.Context, req *v1.ClearTombstoneRequest) (*v1.ClearTombstoneResponse, error) {
+	var res v1.ClearTombstoneResponse
+	if err := c.client.CallUnary(ctx, adminServiceClearTombstoneSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) Freeze(ctx context.Context, req *v1.FreezeRequest) (*v1.FreezeResponse, error) {
+	var res v1.FreezeResponse
+	if err := c.client.CallUnary(ctx, adminServiceFreezeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) Thaw(ctx context.Context, req *v1.ThawRequest) (*v1.ThawResponse, error) {
+	var res v1.ThawResponse
+	if err := c.client.CallUnary(ctx, adminServiceThawSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) ListFreezes(ctx context.Context, req *v1.ListFreezesRequest) (*v1.ListFreezesResponse, error) {
+	var res v1.ListFreezesResponse
+	if err := c.client.CallUnary(ctx, adminServiceListFreezesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *adminServiceClient) ListDeadlocks(ctx context.Context, req *v1.ListDeadlocksRequest) (*v1.ListDeadlocksResponse, error) {
+	var res v1.ListDeadlocksResponse
+	if err := c.client.CallUnary(ctx, adminServiceListDeadlocksSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type adminServiceHandler struct{ svc AdminServiceHandler }
+
+func (h adminServiceHandler) revokeGrant(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RevokeGrantRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RevokeGrant(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) revokeSession(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RevokeSessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RevokeSession(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) requestRelease(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RequestReleaseRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RequestRelease(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) clearTombstone(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ClearTombstoneRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ClearTombstone(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) freeze(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.FreezeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Freeze(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) thaw(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ThawRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Thaw(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) listFreezes(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListFreezesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListFreezes(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h adminServiceHandler) listDeadlocks(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListDeadlocksRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListDeadlocks(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

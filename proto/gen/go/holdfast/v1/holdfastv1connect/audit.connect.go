@@ -5,40 +5,48 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AuditServiceName is the fully-qualified name of the AuditService service.
 	AuditServiceName = "holdfast.v1.AuditService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AuditServiceListAuditRecordsProcedure is the fully-qualified name of the AuditService's
+	// AuditServiceListAuditRecordsProcedure is the procedure name of the AuditService's
 	// ListAuditRecords RPC.
 	AuditServiceListAuditRecordsProcedure = "/holdfast.v1.AuditService/ListAuditRecords"
-	// AuditServiceGetAuditCheckpointsProcedure is the fully-qualified name of the AuditService's
+	// AuditServiceGetAuditCheckpointsProcedure is the procedure name of the AuditService's
 	// GetAuditCheckpoints RPC.
 	AuditServiceGetAuditCheckpointsProcedure = "/holdfast.v1.AuditService/GetAuditCheckpoints"
+)
+
+var (
+	auditServiceListAuditRecordsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_audit_proto.Services().ByName("AuditService").Methods().ByName("ListAuditRecords"),
+			Procedure:  AuditServiceListAuditRecordsProcedure,
+		}
+	})
+	auditServiceGetAuditCheckpointsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_audit_proto.Services().ByName("AuditService").Methods().ByName("GetAuditCheckpoints"),
+			Procedure:  AuditServiceGetAuditCheckpointsProcedure,
+		}
+	})
 )
 
 // AuditServiceClient is a client for the holdfast.v1.AuditService service.
@@ -50,54 +58,10 @@ type AuditServiceClient interface {
 	GetAuditCheckpoints(context.Context, *v1.GetAuditCheckpointsRequest) (*v1.GetAuditCheckpointsResponse, error)
 }
 
-// NewAuditServiceClient constructs a client for the holdfast.v1.AuditService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAuditServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AuditServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	auditServiceMethods := v1.File_holdfast_v1_audit_proto.Services().ByName("AuditService").Methods()
-	return &auditServiceClient{
-		listAuditRecords: connect.NewClient[v1.ListAuditRecordsRequest, v1.ListAuditRecordsResponse](
-			httpClient,
-			baseURL+AuditServiceListAuditRecordsProcedure,
-			connect.WithSchema(auditServiceMethods.ByName("ListAuditRecords")),
-			connect.WithClientOptions(opts...),
-		),
-		getAuditCheckpoints: connect.NewClient[v1.GetAuditCheckpointsRequest, v1.GetAuditCheckpointsResponse](
-			httpClient,
-			baseURL+AuditServiceGetAuditCheckpointsProcedure,
-			connect.WithSchema(auditServiceMethods.ByName("GetAuditCheckpoints")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// auditServiceClient implements AuditServiceClient.
-type auditServiceClient struct {
-	listAuditRecords    *connect.Client[v1.ListAuditRecordsRequest, v1.ListAuditRecordsResponse]
-	getAuditCheckpoints *connect.Client[v1.GetAuditCheckpointsRequest, v1.GetAuditCheckpointsResponse]
-}
-
-// ListAuditRecords calls holdfast.v1.AuditService.ListAuditRecords.
-func (c *auditServiceClient) ListAuditRecords(ctx context.Context, req *v1.ListAuditRecordsRequest) (*v1.ListAuditRecordsResponse, error) {
-	response, err := c.listAuditRecords.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetAuditCheckpoints calls holdfast.v1.AuditService.GetAuditCheckpoints.
-func (c *auditServiceClient) GetAuditCheckpoints(ctx context.Context, req *v1.GetAuditCheckpointsRequest) (*v1.GetAuditCheckpointsResponse, error) {
-	response, err := c.getAuditCheckpoints.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewAuditServiceClient constructs a client for the holdfast.v1.AuditService service. Multiple
+// service clients may share a single connect.Client.
+func NewAuditServiceClient(client *connect.Client) AuditServiceClient {
+	return &auditServiceClient{client: client}
 }
 
 // AuditServiceHandler is an implementation of the holdfast.v1.AuditService service.
@@ -109,44 +73,69 @@ type AuditServiceHandler interface {
 	GetAuditCheckpoints(context.Context, *v1.GetAuditCheckpointsRequest) (*v1.GetAuditCheckpointsResponse, error)
 }
 
-// NewAuditServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAuditServiceHandler(svc AuditServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	auditServiceMethods := v1.File_holdfast_v1_audit_proto.Services().ByName("AuditService").Methods()
-	auditServiceListAuditRecordsHandler := connect.NewUnaryHandlerSimple(
-		AuditServiceListAuditRecordsProcedure,
-		svc.ListAuditRecords,
-		connect.WithSchema(auditServiceMethods.ByName("ListAuditRecords")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAuditServiceHandler registers svc as the holdfast.v1.AuditService implementation on
+// server.
+func RegisterAuditServiceHandler(server *connect.Server, svc AuditServiceHandler) {
+	adapter := auditServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: auditServiceListAuditRecordsSpec(), Handler: adapter.listAuditRecords},
+		connect.Method{Spec: auditServiceGetAuditCheckpointsSpec(), Handler: adapter.getAuditCheckpoints},
 	)
-	auditServiceGetAuditCheckpointsHandler := connect.NewUnaryHandlerSimple(
-		AuditServiceGetAuditCheckpointsProcedure,
-		svc.GetAuditCheckpoints,
-		connect.WithSchema(auditServiceMethods.ByName("GetAuditCheckpoints")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.AuditService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AuditServiceListAuditRecordsProcedure:
-			auditServiceListAuditRecordsHandler.ServeHTTP(w, r)
-		case AuditServiceGetAuditCheckpointsProcedure:
-			auditServiceGetAuditCheckpointsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAuditServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAuditServiceHandler struct{}
 
 func (UnimplementedAuditServiceHandler) ListAuditRecords(context.Context, *v1.ListAuditRecordsRequest) (*v1.ListAuditRecordsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuditService.ListAuditRecords is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuditService.ListAuditRecords is not implemented")
 }
 
 func (UnimplementedAuditServiceHandler) GetAuditCheckpoints(context.Context, *v1.GetAuditCheckpointsRequest) (*v1.GetAuditCheckpointsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuditService.GetAuditCheckpoints is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuditService.GetAuditCheckpoints is not implemented")
+}
+
+type auditServiceClient struct {
+	client *connect.Client
+}
+
+func (c *auditServiceClient) ListAuditRecords(ctx context.Context, req *v1.ListAuditRecordsRequest) (*v1.ListAuditRecordsResponse, error) {
+	var res v1.ListAuditRecordsResponse
+	if err := c.client.CallUnary(ctx, auditServiceListAuditRecordsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *auditServiceClient) GetAuditCheckpoints(ctx context.Context, req *v1.GetAuditCheckpointsRequest) (*v1.GetAuditCheckpointsResponse, error) {
+	var res v1.GetAuditCheckpointsResponse
+	if err := c.client.CallUnary(ctx, auditServiceGetAuditCheckpointsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type auditServiceHandler struct{ svc AuditServiceHandler }
+
+func (h auditServiceHandler) listAuditRecords(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListAuditRecordsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListAuditRecords(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h auditServiceHandler) getAuditCheckpoints(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetAuditCheckpointsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetAuditCheckpoints(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -5,53 +5,110 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// AuthServiceName is the fully-qualified name of the AuthService service.
 	AuthServiceName = "holdfast.v1.AuthService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AuthServiceGetSignInOptionsProcedure is the fully-qualified name of the AuthService's
-	// GetSignInOptions RPC.
+	// AuthServiceGetSignInOptionsProcedure is the procedure name of the AuthService's GetSignInOptions
+	// RPC.
 	AuthServiceGetSignInOptionsProcedure = "/holdfast.v1.AuthService/GetSignInOptions"
-	// AuthServiceWhoAmIProcedure is the fully-qualified name of the AuthService's WhoAmI RPC.
+	// AuthServiceWhoAmIProcedure is the procedure name of the AuthService's WhoAmI RPC.
 	AuthServiceWhoAmIProcedure = "/holdfast.v1.AuthService/WhoAmI"
-	// AuthServiceCheckAccessProcedure is the fully-qualified name of the AuthService's CheckAccess RPC.
+	// AuthServiceCheckAccessProcedure is the procedure name of the AuthService's CheckAccess RPC.
 	AuthServiceCheckAccessProcedure = "/holdfast.v1.AuthService/CheckAccess"
-	// AuthServiceGetPolicyProcedure is the fully-qualified name of the AuthService's GetPolicy RPC.
+	// AuthServiceGetPolicyProcedure is the procedure name of the AuthService's GetPolicy RPC.
 	AuthServiceGetPolicyProcedure = "/holdfast.v1.AuthService/GetPolicy"
-	// AuthServiceSetPolicyProcedure is the fully-qualified name of the AuthService's SetPolicy RPC.
+	// AuthServiceSetPolicyProcedure is the procedure name of the AuthService's SetPolicy RPC.
 	AuthServiceSetPolicyProcedure = "/holdfast.v1.AuthService/SetPolicy"
-	// AuthServiceCheckPolicyProcedure is the fully-qualified name of the AuthService's CheckPolicy RPC.
+	// AuthServiceCheckPolicyProcedure is the procedure name of the AuthService's CheckPolicy RPC.
 	AuthServiceCheckPolicyProcedure = "/holdfast.v1.AuthService/CheckPolicy"
-	// AuthServiceCreateTokenProcedure is the fully-qualified name of the AuthService's CreateToken RPC.
+	// AuthServiceCreateTokenProcedure is the procedure name of the AuthService's CreateToken RPC.
 	AuthServiceCreateTokenProcedure = "/holdfast.v1.AuthService/CreateToken"
-	// AuthServiceListTokensProcedure is the fully-qualified name of the AuthService's ListTokens RPC.
+	// AuthServiceListTokensProcedure is the procedure name of the AuthService's ListTokens RPC.
 	AuthServiceListTokensProcedure = "/holdfast.v1.AuthService/ListTokens"
-	// AuthServiceRevokeTokenProcedure is the fully-qualified name of the AuthService's RevokeToken RPC.
+	// AuthServiceRevokeTokenProcedure is the procedure name of the AuthService's RevokeToken RPC.
 	AuthServiceRevokeTokenProcedure = "/holdfast.v1.AuthService/RevokeToken"
+)
+
+var (
+	authServiceGetSignInOptionsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("GetSignInOptions"),
+			Procedure:  AuthServiceGetSignInOptionsProcedure,
+		}
+	})
+	authServiceWhoAmISpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("WhoAmI"),
+			Procedure:  AuthServiceWhoAmIProcedure,
+		}
+	})
+	authServiceCheckAccessSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("CheckAccess"),
+			Procedure:  AuthServiceCheckAccessProcedure,
+		}
+	})
+	authServiceGetPolicySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("GetPolicy"),
+			Procedure:  AuthServiceGetPolicyProcedure,
+		}
+	})
+	authServiceSetPolicySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("SetPolicy"),
+			Procedure:  AuthServiceSetPolicyProcedure,
+		}
+	})
+	authServiceCheckPolicySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("CheckPolicy"),
+			Procedure:  AuthServiceCheckPolicyProcedure,
+		}
+	})
+	authServiceCreateTokenSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("CreateToken"),
+			Procedure:  AuthServiceCreateTokenProcedure,
+		}
+	})
+	authServiceListTokensSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("ListTokens"),
+			Procedure:  AuthServiceListTokensProcedure,
+		}
+	})
+	authServiceRevokeTokenSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods().ByName("RevokeToken"),
+			Procedure:  AuthServiceRevokeTokenProcedure,
+		}
+	})
 )
 
 // AuthServiceClient is a client for the holdfast.v1.AuthService service.
@@ -83,166 +140,10 @@ type AuthServiceClient interface {
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error)
 }
 
-// NewAuthServiceClient constructs a client for the holdfast.v1.AuthService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewAuthServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AuthServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	authServiceMethods := v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods()
-	return &authServiceClient{
-		getSignInOptions: connect.NewClient[v1.GetSignInOptionsRequest, v1.GetSignInOptionsResponse](
-			httpClient,
-			baseURL+AuthServiceGetSignInOptionsProcedure,
-			connect.WithSchema(authServiceMethods.ByName("GetSignInOptions")),
-			connect.WithClientOptions(opts...),
-		),
-		whoAmI: connect.NewClient[v1.WhoAmIRequest, v1.WhoAmIResponse](
-			httpClient,
-			baseURL+AuthServiceWhoAmIProcedure,
-			connect.WithSchema(authServiceMethods.ByName("WhoAmI")),
-			connect.WithClientOptions(opts...),
-		),
-		checkAccess: connect.NewClient[v1.CheckAccessRequest, v1.CheckAccessResponse](
-			httpClient,
-			baseURL+AuthServiceCheckAccessProcedure,
-			connect.WithSchema(authServiceMethods.ByName("CheckAccess")),
-			connect.WithClientOptions(opts...),
-		),
-		getPolicy: connect.NewClient[v1.GetPolicyRequest, v1.GetPolicyResponse](
-			httpClient,
-			baseURL+AuthServiceGetPolicyProcedure,
-			connect.WithSchema(authServiceMethods.ByName("GetPolicy")),
-			connect.WithClientOptions(opts...),
-		),
-		setPolicy: connect.NewClient[v1.SetPolicyRequest, v1.SetPolicyResponse](
-			httpClient,
-			baseURL+AuthServiceSetPolicyProcedure,
-			connect.WithSchema(authServiceMethods.ByName("SetPolicy")),
-			connect.WithClientOptions(opts...),
-		),
-		checkPolicy: connect.NewClient[v1.CheckPolicyRequest, v1.CheckPolicyResponse](
-			httpClient,
-			baseURL+AuthServiceCheckPolicyProcedure,
-			connect.WithSchema(authServiceMethods.ByName("CheckPolicy")),
-			connect.WithClientOptions(opts...),
-		),
-		createToken: connect.NewClient[v1.CreateTokenRequest, v1.CreateTokenResponse](
-			httpClient,
-			baseURL+AuthServiceCreateTokenProcedure,
-			connect.WithSchema(authServiceMethods.ByName("CreateToken")),
-			connect.WithClientOptions(opts...),
-		),
-		listTokens: connect.NewClient[v1.ListTokensRequest, v1.ListTokensResponse](
-			httpClient,
-			baseURL+AuthServiceListTokensProcedure,
-			connect.WithSchema(authServiceMethods.ByName("ListTokens")),
-			connect.WithClientOptions(opts...),
-		),
-		revokeToken: connect.NewClient[v1.RevokeTokenRequest, v1.RevokeTokenResponse](
-			httpClient,
-			baseURL+AuthServiceRevokeTokenProcedure,
-			connect.WithSchema(authServiceMethods.ByName("RevokeToken")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// authServiceClient implements AuthServiceClient.
-type authServiceClient struct {
-	getSignInOptions *connect.Client[v1.GetSignInOptionsRequest, v1.GetSignInOptionsResponse]
-	whoAmI           *connect.Client[v1.WhoAmIRequest, v1.WhoAmIResponse]
-	checkAccess      *connect.Client[v1.CheckAccessRequest, v1.CheckAccessResponse]
-	getPolicy        *connect.Client[v1.GetPolicyRequest, v1.GetPolicyResponse]
-	setPolicy        *connect.Client[v1.SetPolicyRequest, v1.SetPolicyResponse]
-	checkPolicy      *connect.Client[v1.CheckPolicyRequest, v1.CheckPolicyResponse]
-	createToken      *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
-	listTokens       *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
-	revokeToken      *connect.Client[v1.RevokeTokenRequest, v1.RevokeTokenResponse]
-}
-
-// GetSignInOptions calls holdfast.v1.AuthService.GetSignInOptions.
-func (c *authServiceClient) GetSignInOptions(ctx context.Context, req *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error) {
-	response, err := c.getSignInOptions.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// WhoAmI calls holdfast.v1.AuthService.WhoAmI.
-func (c *authServiceClient) WhoAmI(ctx context.Context, req *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
-	response, err := c.whoAmI.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckAccess calls holdfast.v1.AuthService.CheckAccess.
-func (c *authServiceClient) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest) (*v1.CheckAccessResponse, error) {
-	response, err := c.checkAccess.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetPolicy calls holdfast.v1.AuthService.GetPolicy.
-func (c *authServiceClient) GetPolicy(ctx context.Context, req *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
-	response, err := c.getPolicy.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SetPolicy calls holdfast.v1.AuthService.SetPolicy.
-func (c *authServiceClient) SetPolicy(ctx context.Context, req *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {
-	response, err := c.setPolicy.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckPolicy calls holdfast.v1.AuthService.CheckPolicy.
-func (c *authServiceClient) CheckPolicy(ctx context.Context, req *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error) {
-	response, err := c.checkPolicy.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CreateToken calls holdfast.v1.AuthService.CreateToken.
-func (c *authServiceClient) CreateToken(ctx context.Context, req *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {
-	response, err := c.createToken.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListTokens calls holdfast.v1.AuthService.ListTokens.
-func (c *authServiceClient) ListTokens(ctx context.Context, req *v1.ListTokensRequest) (*v1.ListTokensResponse, error) {
-	response, err := c.listTokens.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RevokeToken calls holdfast.v1.AuthService.RevokeToken.
-func (c *authServiceClient) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error) {
-	response, err := c.revokeToken.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewAuthServiceClient constructs a client for the holdfast.v1.AuthService service. Multiple
+// service clients may share a single connect.Client.
+func NewAuthServiceClient(client *connect.Client) AuthServiceClient {
+	return &authServiceClient{client: client}
 }
 
 // AuthServiceHandler is an implementation of the holdfast.v1.AuthService service.
@@ -274,128 +175,243 @@ type AuthServiceHandler interface {
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error)
 }
 
-// NewAuthServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewAuthServiceHandler(svc AuthServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	authServiceMethods := v1.File_holdfast_v1_auth_proto.Services().ByName("AuthService").Methods()
-	authServiceGetSignInOptionsHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceGetSignInOptionsProcedure,
-		svc.GetSignInOptions,
-		connect.WithSchema(authServiceMethods.ByName("GetSignInOptions")),
-		connect.WithHandlerOptions(opts...),
+// RegisterAuthServiceHandler registers svc as the holdfast.v1.AuthService implementation on server.
+func RegisterAuthServiceHandler(server *connect.Server, svc AuthServiceHandler) {
+	adapter := authServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: authServiceGetSignInOptionsSpec(), Handler: adapter.getSignInOptions},
+		connect.Method{Spec: authServiceWhoAmISpec(), Handler: adapter.whoAmI},
+		connect.Method{Spec: authServiceCheckAccessSpec(), Handler: adapter.checkAccess},
+		connect.Method{Spec: authServiceGetPolicySpec(), Handler: adapter.getPolicy},
+		connect.Method{Spec: authServiceSetPolicySpec(), Handler: adapter.setPolicy},
+		connect.Method{Spec: authServiceCheckPolicySpec(), Handler: adapter.checkPolicy},
+		connect.Method{Spec: authServiceCreateTokenSpec(), Handler: adapter.createToken},
+		connect.Method{Spec: authServiceListTokensSpec(), Handler: adapter.listTokens},
+		connect.Method{Spec: authServiceRevokeTokenSpec(), Handler: adapter.revokeToken},
 	)
-	authServiceWhoAmIHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceWhoAmIProcedure,
-		svc.WhoAmI,
-		connect.WithSchema(authServiceMethods.ByName("WhoAmI")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceCheckAccessHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceCheckAccessProcedure,
-		svc.CheckAccess,
-		connect.WithSchema(authServiceMethods.ByName("CheckAccess")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceGetPolicyHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceGetPolicyProcedure,
-		svc.GetPolicy,
-		connect.WithSchema(authServiceMethods.ByName("GetPolicy")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceSetPolicyHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceSetPolicyProcedure,
-		svc.SetPolicy,
-		connect.WithSchema(authServiceMethods.ByName("SetPolicy")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceCheckPolicyHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceCheckPolicyProcedure,
-		svc.CheckPolicy,
-		connect.WithSchema(authServiceMethods.ByName("CheckPolicy")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceCreateTokenHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceCreateTokenProcedure,
-		svc.CreateToken,
-		connect.WithSchema(authServiceMethods.ByName("CreateToken")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceListTokensHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceListTokensProcedure,
-		svc.ListTokens,
-		connect.WithSchema(authServiceMethods.ByName("ListTokens")),
-		connect.WithHandlerOptions(opts...),
-	)
-	authServiceRevokeTokenHandler := connect.NewUnaryHandlerSimple(
-		AuthServiceRevokeTokenProcedure,
-		svc.RevokeToken,
-		connect.WithSchema(authServiceMethods.ByName("RevokeToken")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.AuthService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case AuthServiceGetSignInOptionsProcedure:
-			authServiceGetSignInOptionsHandler.ServeHTTP(w, r)
-		case AuthServiceWhoAmIProcedure:
-			authServiceWhoAmIHandler.ServeHTTP(w, r)
-		case AuthServiceCheckAccessProcedure:
-			authServiceCheckAccessHandler.ServeHTTP(w, r)
-		case AuthServiceGetPolicyProcedure:
-			authServiceGetPolicyHandler.ServeHTTP(w, r)
-		case AuthServiceSetPolicyProcedure:
-			authServiceSetPolicyHandler.ServeHTTP(w, r)
-		case AuthServiceCheckPolicyProcedure:
-			authServiceCheckPolicyHandler.ServeHTTP(w, r)
-		case AuthServiceCreateTokenProcedure:
-			authServiceCreateTokenHandler.ServeHTTP(w, r)
-		case AuthServiceListTokensProcedure:
-			authServiceListTokensHandler.ServeHTTP(w, r)
-		case AuthServiceRevokeTokenProcedure:
-			authServiceRevokeTokenHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedAuthServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAuthServiceHandler struct{}
 
 func (UnimplementedAuthServiceHandler) GetSignInOptions(context.Context, *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.GetSignInOptions is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.GetSignInOptions is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) WhoAmI(context.Context, *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.WhoAmI is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.WhoAmI is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) CheckAccess(context.Context, *v1.CheckAccessRequest) (*v1.CheckAccessResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.CheckAccess is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.CheckAccess is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) GetPolicy(context.Context, *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.GetPolicy is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.GetPolicy is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) SetPolicy(context.Context, *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.SetPolicy is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.SetPolicy is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) CheckPolicy(context.Context, *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.CheckPolicy is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.CheckPolicy is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.CreateToken is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.CreateToken is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.ListTokens is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.ListTokens is not implemented")
 }
 
 func (UnimplementedAuthServiceHandler) RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.AuthService.RevokeToken is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.AuthService.RevokeToken is not implemented")
+}
+
+type authServiceClient struct {
+	client *connect.Client
+}
+
+func (c *authServiceClient) GetSignInOptions(ctx context.Context, req *v1.GetSignInOptionsRequest) (*v1.GetSignInOptionsResponse, error) {
+	var res v1.GetSignInOptionsResponse
+	if err := c.client.CallUnary(ctx, authServiceGetSignInOptionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) WhoAmI(ctx context.Context, req *v1.WhoAmIRequest) (*v1.WhoAmIResponse, error) {
+	var res v1.WhoAmIResponse
+	if err := c.client.CallUnary(ctx, authServiceWhoAmISpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) CheckAccess(ctx context.Context, req *v1.CheckAccessRequest) (*v1.CheckAccessResponse, error) {
+	var res v1.CheckAccessResponse
+	if err := c.client.CallUnary(ctx, authServiceCheckAccessSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) GetPolicy(ctx context.Context, req *v1.GetPolicyRequest) (*v1.GetPolicyResponse, error) {
+	var res v1.GetPolicyResponse
+	if err := c.client.CallUnary(ctx, authServiceGetPolicySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) SetPolicy(ctx context.Context, req *v1.SetPolicyRequest) (*v1.SetPolicyResponse, error) {
+	var res v1.SetPolicyResponse
+	if err := c.client.CallUnary(ctx, authServiceSetPolicySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) CheckPolicy(ctx context.Context, req *v1.CheckPolicyRequest) (*v1.CheckPolicyResponse, error) {
+	var res v1.CheckPolicyResponse
+	if err := c.client.CallUnary(ctx, authServiceCheckPolicySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) CreateToken(ctx context.Context, req *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error) {
+	var res v1.CreateTokenResponse
+	if err := c.client.CallUnary(ctx, authServiceCreateTokenSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) ListTokens(ctx context.Context, req *v1.ListTokensRequest) (*v1.ListTokensResponse, error) {
+	var res v1.ListTokensResponse
+	if err := c.client.CallUnary(ctx, authServiceListTokensSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *authServiceClient) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error) {
+	var res v1.RevokeTokenResponse
+	if err := c.client.CallUnary(ctx, authServiceRevokeTokenSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type authServiceHandler struct{ svc AuthServiceHandler }
+
+func (h authServiceHandler) getSignInOptions(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetSignInOptionsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetSignInOptions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) whoAmI(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WhoAmIRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.WhoAmI(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) checkAccess(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckAccessRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckAccess(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) getPolicy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetPolicy(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) setPolicy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SetPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SetPolicy(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) checkPolicy(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckPolicyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckPolicy(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) createToken(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CreateTokenRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CreateToken(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) listTokens(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListTokensRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListTokens(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h authServiceHandler) revokeToken(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RevokeTokenRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RevokeToken(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -5,109 +5,128 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// BackupServiceName is the fully-qualified name of the BackupService service.
 	BackupServiceName = "holdfast.v1.BackupService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// BackupServiceSaveBackupProcedure is the fully-qualified name of the BackupService's SaveBackup
-	// RPC.
+	// BackupServiceSaveBackupProcedure is the procedure name of the BackupService's SaveBackup RPC.
 	BackupServiceSaveBackupProcedure = "/holdfast.v1.BackupService/SaveBackup"
+)
+
+var (
+	backupServiceSaveBackupSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_holdfast_v1_backup_proto.Services().ByName("BackupService").Methods().ByName("SaveBackup"),
+			Procedure:  BackupServiceSaveBackupProcedure,
+		}
+	})
 )
 
 // BackupServiceClient is a client for the holdfast.v1.BackupService service.
 type BackupServiceClient interface {
 	// SaveBackup streams a backup that contains every command committed before the call (HF-24.1). It
 	// is encrypted if the responding node is. The call requires a quorum and the `admin` action.
-	SaveBackup(context.Context, *v1.SaveBackupRequest) (*connect.ServerStreamForClient[v1.SaveBackupResponse], error)
+	SaveBackup(context.Context, *v1.SaveBackupRequest) (BackupServiceSaveBackupClientStream, error)
 }
 
-// NewBackupServiceClient constructs a client for the holdfast.v1.BackupService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewBackupServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) BackupServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	backupServiceMethods := v1.File_holdfast_v1_backup_proto.Services().ByName("BackupService").Methods()
-	return &backupServiceClient{
-		saveBackup: connect.NewClient[v1.SaveBackupRequest, v1.SaveBackupResponse](
-			httpClient,
-			baseURL+BackupServiceSaveBackupProcedure,
-			connect.WithSchema(backupServiceMethods.ByName("SaveBackup")),
-			connect.WithClientOptions(opts...),
-		),
+// NewBackupServiceClient constructs a client for the holdfast.v1.BackupService service. Multiple
+// service clients may share a single connect.Client.
+func NewBackupServiceClient(client *connect.Client) BackupServiceClient {
+	return &backupServiceClient{client: client}
+}
+
+// BackupServiceSaveBackupClientStream is the client stream for the BackupService's SaveBackup RPC.
+type BackupServiceSaveBackupClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s BackupServiceSaveBackupClientStream) Receive() (*v1.SaveBackupResponse, error) {
+	var res v1.SaveBackupResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// backupServiceClient implements BackupServiceClient.
-type backupServiceClient struct {
-	saveBackup *connect.Client[v1.SaveBackupRequest, v1.SaveBackupResponse]
-}
-
-// SaveBackup calls holdfast.v1.BackupService.SaveBackup.
-func (c *backupServiceClient) SaveBackup(ctx context.Context, req *v1.SaveBackupRequest) (*connect.ServerStreamForClient[v1.SaveBackupResponse], error) {
-	return c.saveBackup.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s BackupServiceSaveBackupClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // BackupServiceHandler is an implementation of the holdfast.v1.BackupService service.
 type BackupServiceHandler interface {
 	// SaveBackup streams a backup that contains every command committed before the call (HF-24.1). It
 	// is encrypted if the responding node is. The call requires a quorum and the `admin` action.
-	SaveBackup(context.Context, *v1.SaveBackupRequest, *connect.ServerStream[v1.SaveBackupResponse]) error
+	SaveBackup(context.Context, *v1.SaveBackupRequest, BackupServiceSaveBackupServerStream) error
 }
 
-// NewBackupServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewBackupServiceHandler(svc BackupServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	backupServiceMethods := v1.File_holdfast_v1_backup_proto.Services().ByName("BackupService").Methods()
-	backupServiceSaveBackupHandler := connect.NewServerStreamHandlerSimple(
-		BackupServiceSaveBackupProcedure,
-		svc.SaveBackup,
-		connect.WithSchema(backupServiceMethods.ByName("SaveBackup")),
-		connect.WithHandlerOptions(opts...),
+// RegisterBackupServiceHandler registers svc as the holdfast.v1.BackupService implementation on
+// server.
+func RegisterBackupServiceHandler(server *connect.Server, svc BackupServiceHandler) {
+	adapter := backupServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: backupServiceSaveBackupSpec(), Handler: adapter.saveBackup},
 	)
-	return "/holdfast.v1.BackupService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case BackupServiceSaveBackupProcedure:
-			backupServiceSaveBackupHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// BackupServiceSaveBackupServerStream is the server stream for the BackupService's SaveBackup RPC.
+type BackupServiceSaveBackupServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s BackupServiceSaveBackupServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s BackupServiceSaveBackupServerStream) Send(res *v1.SaveBackupResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedBackupServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedBackupServiceHandler struct{}
 
-func (UnimplementedBackupServiceHandler) SaveBackup(context.Context, *v1.SaveBackupRequest, *connect.ServerStream[v1.SaveBackupResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BackupService.SaveBackup is not implemented"))
+func (UnimplementedBackupServiceHandler) SaveBackup(context.Context, *v1.SaveBackupRequest, BackupServiceSaveBackupServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BackupService.SaveBackup is not implemented")
+}
+
+type backupServiceClient struct {
+	client *connect.Client
+}
+
+func (c *backupServiceClient) SaveBackup(ctx context.Context, req *v1.SaveBackupRequest) (BackupServiceSaveBackupClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, backupServiceSaveBackupSpec(), req)
+	if err != nil {
+		return BackupServiceSaveBackupClientStream{}, err
+	}
+	return BackupServiceSaveBackupClientStream{stream: stream}, nil
+}
+
+type backupServiceHandler struct{ svc BackupServiceHandler }
+
+func (h backupServiceHandler) saveBackup(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SaveBackupRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.SaveBackup(ctx, &req, BackupServiceSaveBackupServerStream{stream: stream})
 }

@@ -5,54 +5,94 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// BrowseServiceName is the fully-qualified name of the BrowseService service.
 	BrowseServiceName = "holdfast.v1.BrowseService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// BrowseServiceListNamespacesProcedure is the fully-qualified name of the BrowseService's
-	// ListNamespaces RPC.
+	// BrowseServiceListNamespacesProcedure is the procedure name of the BrowseService's ListNamespaces
+	// RPC.
 	BrowseServiceListNamespacesProcedure = "/holdfast.v1.BrowseService/ListNamespaces"
-	// BrowseServiceListChildrenProcedure is the fully-qualified name of the BrowseService's
-	// ListChildren RPC.
+	// BrowseServiceListChildrenProcedure is the procedure name of the BrowseService's ListChildren RPC.
 	BrowseServiceListChildrenProcedure = "/holdfast.v1.BrowseService/ListChildren"
-	// BrowseServiceSearchLocksProcedure is the fully-qualified name of the BrowseService's SearchLocks
-	// RPC.
+	// BrowseServiceSearchLocksProcedure is the procedure name of the BrowseService's SearchLocks RPC.
 	BrowseServiceSearchLocksProcedure = "/holdfast.v1.BrowseService/SearchLocks"
-	// BrowseServiceListWaitsProcedure is the fully-qualified name of the BrowseService's ListWaits RPC.
+	// BrowseServiceListWaitsProcedure is the procedure name of the BrowseService's ListWaits RPC.
 	BrowseServiceListWaitsProcedure = "/holdfast.v1.BrowseService/ListWaits"
-	// BrowseServiceGetSessionProcedure is the fully-qualified name of the BrowseService's GetSession
-	// RPC.
+	// BrowseServiceGetSessionProcedure is the procedure name of the BrowseService's GetSession RPC.
 	BrowseServiceGetSessionProcedure = "/holdfast.v1.BrowseService/GetSession"
-	// BrowseServicePreviewRevokeProcedure is the fully-qualified name of the BrowseService's
-	// PreviewRevoke RPC.
+	// BrowseServicePreviewRevokeProcedure is the procedure name of the BrowseService's PreviewRevoke
+	// RPC.
 	BrowseServicePreviewRevokeProcedure = "/holdfast.v1.BrowseService/PreviewRevoke"
-	// BrowseServiceListQuotaUsageProcedure is the fully-qualified name of the BrowseService's
-	// ListQuotaUsage RPC.
+	// BrowseServiceListQuotaUsageProcedure is the procedure name of the BrowseService's ListQuotaUsage
+	// RPC.
 	BrowseServiceListQuotaUsageProcedure = "/holdfast.v1.BrowseService/ListQuotaUsage"
+)
+
+var (
+	browseServiceListNamespacesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("ListNamespaces"),
+			Procedure:  BrowseServiceListNamespacesProcedure,
+		}
+	})
+	browseServiceListChildrenSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("ListChildren"),
+			Procedure:  BrowseServiceListChildrenProcedure,
+		}
+	})
+	browseServiceSearchLocksSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("SearchLocks"),
+			Procedure:  BrowseServiceSearchLocksProcedure,
+		}
+	})
+	browseServiceListWaitsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("ListWaits"),
+			Procedure:  BrowseServiceListWaitsProcedure,
+		}
+	})
+	browseServiceGetSessionSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("GetSession"),
+			Procedure:  BrowseServiceGetSessionProcedure,
+		}
+	})
+	browseServicePreviewRevokeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("PreviewRevoke"),
+			Procedure:  BrowseServicePreviewRevokeProcedure,
+		}
+	})
+	browseServiceListQuotaUsageSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods().ByName("ListQuotaUsage"),
+			Procedure:  BrowseServiceListQuotaUsageProcedure,
+		}
+	})
 )
 
 // BrowseServiceClient is a client for the holdfast.v1.BrowseService service.
@@ -82,134 +122,10 @@ type BrowseServiceClient interface {
 	ListQuotaUsage(context.Context, *v1.ListQuotaUsageRequest) (*v1.ListQuotaUsageResponse, error)
 }
 
-// NewBrowseServiceClient constructs a client for the holdfast.v1.BrowseService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewBrowseServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) BrowseServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	browseServiceMethods := v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods()
-	return &browseServiceClient{
-		listNamespaces: connect.NewClient[v1.ListNamespacesRequest, v1.ListNamespacesResponse](
-			httpClient,
-			baseURL+BrowseServiceListNamespacesProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("ListNamespaces")),
-			connect.WithClientOptions(opts...),
-		),
-		listChildren: connect.NewClient[v1.ListChildrenRequest, v1.ListChildrenResponse](
-			httpClient,
-			baseURL+BrowseServiceListChildrenProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("ListChildren")),
-			connect.WithClientOptions(opts...),
-		),
-		searchLocks: connect.NewClient[v1.SearchLocksRequest, v1.SearchLocksResponse](
-			httpClient,
-			baseURL+BrowseServiceSearchLocksProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("SearchLocks")),
-			connect.WithClientOptions(opts...),
-		),
-		listWaits: connect.NewClient[v1.ListWaitsRequest, v1.ListWaitsResponse](
-			httpClient,
-			baseURL+BrowseServiceListWaitsProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("ListWaits")),
-			connect.WithClientOptions(opts...),
-		),
-		getSession: connect.NewClient[v1.GetSessionRequest, v1.GetSessionResponse](
-			httpClient,
-			baseURL+BrowseServiceGetSessionProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("GetSession")),
-			connect.WithClientOptions(opts...),
-		),
-		previewRevoke: connect.NewClient[v1.PreviewRevokeRequest, v1.PreviewRevokeResponse](
-			httpClient,
-			baseURL+BrowseServicePreviewRevokeProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("PreviewRevoke")),
-			connect.WithClientOptions(opts...),
-		),
-		listQuotaUsage: connect.NewClient[v1.ListQuotaUsageRequest, v1.ListQuotaUsageResponse](
-			httpClient,
-			baseURL+BrowseServiceListQuotaUsageProcedure,
-			connect.WithSchema(browseServiceMethods.ByName("ListQuotaUsage")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// browseServiceClient implements BrowseServiceClient.
-type browseServiceClient struct {
-	listNamespaces *connect.Client[v1.ListNamespacesRequest, v1.ListNamespacesResponse]
-	listChildren   *connect.Client[v1.ListChildrenRequest, v1.ListChildrenResponse]
-	searchLocks    *connect.Client[v1.SearchLocksRequest, v1.SearchLocksResponse]
-	listWaits      *connect.Client[v1.ListWaitsRequest, v1.ListWaitsResponse]
-	getSession     *connect.Client[v1.GetSessionRequest, v1.GetSessionResponse]
-	previewRevoke  *connect.Client[v1.PreviewRevokeRequest, v1.PreviewRevokeResponse]
-	listQuotaUsage *connect.Client[v1.ListQuotaUsageRequest, v1.ListQuotaUsageResponse]
-}
-
-// ListNamespaces calls holdfast.v1.BrowseService.ListNamespaces.
-func (c *browseServiceClient) ListNamespaces(ctx context.Context, req *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error) {
-	response, err := c.listNamespaces.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListChildren calls holdfast.v1.BrowseService.ListChildren.
-func (c *browseServiceClient) ListChildren(ctx context.Context, req *v1.ListChildrenRequest) (*v1.ListChildrenResponse, error) {
-	response, err := c.listChildren.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// SearchLocks calls holdfast.v1.BrowseService.SearchLocks.
-func (c *browseServiceClient) SearchLocks(ctx context.Context, req *v1.SearchLocksRequest) (*v1.SearchLocksResponse, error) {
-	response, err := c.searchLocks.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListWaits calls holdfast.v1.BrowseService.ListWaits.
-func (c *browseServiceClient) ListWaits(ctx context.Context, req *v1.ListWaitsRequest) (*v1.ListWaitsResponse, error) {
-	response, err := c.listWaits.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetSession calls holdfast.v1.BrowseService.GetSession.
-func (c *browseServiceClient) GetSession(ctx context.Context, req *v1.GetSessionRequest) (*v1.GetSessionResponse, error) {
-	response, err := c.getSession.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PreviewRevoke calls holdfast.v1.BrowseService.PreviewRevoke.
-func (c *browseServiceClient) PreviewRevoke(ctx context.Context, req *v1.PreviewRevokeRequest) (*v1.PreviewRevokeResponse, error) {
-	response, err := c.previewRevoke.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListQuotaUsage calls holdfast.v1.BrowseService.ListQuotaUsage.
-func (c *browseServiceClient) ListQuotaUsage(ctx context.Context, req *v1.ListQuotaUsageRequest) (*v1.ListQuotaUsageResponse, error) {
-	response, err := c.listQuotaUsage.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewBrowseServiceClient constructs a client for the holdfast.v1.BrowseService service. Multiple
+// service clients may share a single connect.Client.
+func NewBrowseServiceClient(client *connect.Client) BrowseServiceClient {
+	return &browseServiceClient{client: client}
 }
 
 // BrowseServiceHandler is an implementation of the holdfast.v1.BrowseService service.
@@ -239,104 +155,194 @@ type BrowseServiceHandler interface {
 	ListQuotaUsage(context.Context, *v1.ListQuotaUsageRequest) (*v1.ListQuotaUsageResponse, error)
 }
 
-// NewBrowseServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewBrowseServiceHandler(svc BrowseServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	browseServiceMethods := v1.File_holdfast_v1_browse_proto.Services().ByName("BrowseService").Methods()
-	browseServiceListNamespacesHandler := connect.NewUnaryHandlerSimple(
-		BrowseServiceListNamespacesProcedure,
-		svc.ListNamespaces,
-		connect.WithSchema(browseServiceMethods.ByName("ListNamespaces")),
-		connect.WithHandlerOptions(opts...),
+// RegisterBrowseServiceHandler registers svc as the holdfast.v1.BrowseService implementation on
+// server.
+func RegisterBrowseServiceHandler(server *connect.Server, svc BrowseServiceHandler) {
+	adapter := browseServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: browseServiceListNamespacesSpec(), Handler: adapter.listNamespaces},
+		connect.Method{Spec: browseServiceListChildrenSpec(), Handler: adapter.listChildren},
+		connect.Method{Spec: browseServiceSearchLocksSpec(), Handler: adapter.searchLocks},
+		connect.Method{Spec: browseServiceListWaitsSpec(), Handler: adapter.listWaits},
+		connect.Method{Spec: browseServiceGetSessionSpec(), Handler: adapter.getSession},
+		connect.Method{Spec: browseServicePreviewRevokeSpec(), Handler: adapter.previewRevoke},
+		connect.Method{Spec: browseServiceListQuotaUsageSpec(), Handler: adapter.listQuotaUsage},
 	)
-	browseServiceListChildrenHandler := connect.NewUnaryHandlerSimple(
-		BrowseServiceListChildrenProcedure,
-		svc.ListChildren,
-		connect.WithSchema(browseServiceMethods.ByName("ListChildren")),
-		connect.WithHandlerOptions(opts...),
-	)
-	browseServiceSearchLocksHandler := connect.NewUnaryHandlerSimple(
-		BrowseServiceSearchLocksProcedure,
-		svc.SearchLocks,
-		connect.WithSchema(browseServiceMethods.ByName("SearchLocks")),
-		connect.WithHandlerOptions(opts...),
-	)
-	browseServiceListWaitsHandler := connect.NewUnaryHandlerSimple(
-		BrowseServiceListWaitsProcedure,
-		svc.ListWaits,
-		connect.WithSchema(browseServiceMethods.ByName("ListWaits")),
-		connect.WithHandlerOptions(opts...),
-	)
-	browseServiceGetSessionHandler := connect.NewUnaryHandlerSimple(
-		BrowseServiceGetSessionProcedure,
-		svc.GetSession,
-		connect.WithSchema(browseServiceMethods.ByName("GetSession")),
-		connect.WithHandlerOptions(opts...),
-	)
-	browseServicePreviewRevokeHandler := connect.NewUnaryHandlerSimple(
-		BrowseServicePreviewRevokeProcedure,
-		svc.PreviewRevoke,
-		connect.WithSchema(browseServiceMethods.ByName("PreviewRevoke")),
-		connect.WithHandlerOptions(opts...),
-	)
-	browseServiceListQuotaUsageHandler := connect.NewUnaryHandlerSimple(
-		BrowseServiceListQuotaUsageProcedure,
-		svc.ListQuotaUsage,
-		connect.WithSchema(browseServiceMethods.ByName("ListQuotaUsage")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.BrowseService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case BrowseServiceListNamespacesProcedure:
-			browseServiceListNamespacesHandler.ServeHTTP(w, r)
-		case BrowseServiceListChildrenProcedure:
-			browseServiceListChildrenHandler.ServeHTTP(w, r)
-		case BrowseServiceSearchLocksProcedure:
-			browseServiceSearchLocksHandler.ServeHTTP(w, r)
-		case BrowseServiceListWaitsProcedure:
-			browseServiceListWaitsHandler.ServeHTTP(w, r)
-		case BrowseServiceGetSessionProcedure:
-			browseServiceGetSessionHandler.ServeHTTP(w, r)
-		case BrowseServicePreviewRevokeProcedure:
-			browseServicePreviewRevokeHandler.ServeHTTP(w, r)
-		case BrowseServiceListQuotaUsageProcedure:
-			browseServiceListQuotaUsageHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedBrowseServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedBrowseServiceHandler struct{}
 
 func (UnimplementedBrowseServiceHandler) ListNamespaces(context.Context, *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.ListNamespaces is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.ListNamespaces is not implemented")
 }
 
 func (UnimplementedBrowseServiceHandler) ListChildren(context.Context, *v1.ListChildrenRequest) (*v1.ListChildrenResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.ListChildren is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.ListChildren is not implemented")
 }
 
 func (UnimplementedBrowseServiceHandler) SearchLocks(context.Context, *v1.SearchLocksRequest) (*v1.SearchLocksResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.SearchLocks is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.SearchLocks is not implemented")
 }
 
 func (UnimplementedBrowseServiceHandler) ListWaits(context.Context, *v1.ListWaitsRequest) (*v1.ListWaitsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.ListWaits is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.ListWaits is not implemented")
 }
 
 func (UnimplementedBrowseServiceHandler) GetSession(context.Context, *v1.GetSessionRequest) (*v1.GetSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.GetSession is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.GetSession is not implemented")
 }
 
 func (UnimplementedBrowseServiceHandler) PreviewRevoke(context.Context, *v1.PreviewRevokeRequest) (*v1.PreviewRevokeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.PreviewRevoke is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.PreviewRevoke is not implemented")
 }
 
 func (UnimplementedBrowseServiceHandler) ListQuotaUsage(context.Context, *v1.ListQuotaUsageRequest) (*v1.ListQuotaUsageResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.BrowseService.ListQuotaUsage is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.BrowseService.ListQuotaUsage is not implemented")
+}
+
+type browseServiceClient struct {
+	client *connect.Client
+}
+
+func (c *browseServiceClient) ListNamespaces(ctx context.Context, req *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error) {
+	var res v1.ListNamespacesResponse
+	if err := c.client.CallUnary(ctx, browseServiceListNamespacesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *browseServiceClient) ListChildren(ctx context.Context, req *v1.ListChildrenRequest) (*v1.ListChildrenResponse, error) {
+	var res v1.ListChildrenResponse
+	if err := c.client.CallUnary(ctx, browseServiceListChildrenSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *browseServiceClient) SearchLocks(ctx context.Context, req *v1.SearchLocksRequest) (*v1.SearchLocksResponse, error) {
+	var res v1.SearchLocksResponse
+	if err := c.client.CallUnary(ctx, browseServiceSearchLocksSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *browseServiceClient) ListWaits(ctx context.Context, req *v1.ListWaitsRequest) (*v1.ListWaitsResponse, error) {
+	var res v1.ListWaitsResponse
+	if err := c.client.CallUnary(ctx, browseServiceListWaitsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *browseServiceClient) GetSession(ctx context.Context, req *v1.GetSessionRequest) (*v1.GetSessionResponse, error) {
+	var res v1.GetSessionResponse
+	if err := c.client.CallUnary(ctx, browseServiceGetSessionSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *browseServiceClient) PreviewRevoke(ctx context.Context, req *v1.PreviewRevokeRequest) (*v1.PreviewRevokeResponse, error) {
+	var res v1.PreviewRevokeResponse
+	if err := c.client.CallUnary(ctx, browseServicePreviewRevokeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *browseServiceClient) ListQuotaUsage(ctx context.Context, req *v1.ListQuotaUsageRequest) (*v1.ListQuotaUsageResponse, error) {
+	var res v1.ListQuotaUsageResponse
+	if err := c.client.CallUnary(ctx, browseServiceListQuotaUsageSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type browseServiceHandler struct{ svc BrowseServiceHandler }
+
+func (h browseServiceHandler) listNamespaces(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListNamespacesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListNamespaces(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h browseServiceHandler) listChildren(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListChildrenRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListChildren(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h browseServiceHandler) searchLocks(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.SearchLocksRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.SearchLocks(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h browseServiceHandler) listWaits(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListWaitsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListWaits(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h browseServiceHandler) getSession(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetSessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetSession(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h browseServiceHandler) previewRevoke(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PreviewRevokeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PreviewRevoke(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h browseServiceHandler) listQuotaUsage(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListQuotaUsageRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListQuotaUsage(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -5,66 +5,134 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// ClusterServiceName is the fully-qualified name of the ClusterService service.
 	ClusterServiceName = "holdfast.v1.ClusterService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// ClusterServiceGetStatusProcedure is the fully-qualified name of the ClusterService's GetStatus
-	// RPC.
+	// ClusterServiceGetStatusProcedure is the procedure name of the ClusterService's GetStatus RPC.
 	ClusterServiceGetStatusProcedure = "/holdfast.v1.ClusterService/GetStatus"
-	// ClusterServiceDiagnoseProcedure is the fully-qualified name of the ClusterService's Diagnose RPC.
+	// ClusterServiceDiagnoseProcedure is the procedure name of the ClusterService's Diagnose RPC.
 	ClusterServiceDiagnoseProcedure = "/holdfast.v1.ClusterService/Diagnose"
-	// ClusterServiceAwaitLeaderProcedure is the fully-qualified name of the ClusterService's
-	// AwaitLeader RPC.
+	// ClusterServiceAwaitLeaderProcedure is the procedure name of the ClusterService's AwaitLeader RPC.
 	ClusterServiceAwaitLeaderProcedure = "/holdfast.v1.ClusterService/AwaitLeader"
-	// ClusterServiceAddMemberProcedure is the fully-qualified name of the ClusterService's AddMember
-	// RPC.
+	// ClusterServiceAddMemberProcedure is the procedure name of the ClusterService's AddMember RPC.
 	ClusterServiceAddMemberProcedure = "/holdfast.v1.ClusterService/AddMember"
-	// ClusterServicePromoteMemberProcedure is the fully-qualified name of the ClusterService's
-	// PromoteMember RPC.
+	// ClusterServicePromoteMemberProcedure is the procedure name of the ClusterService's PromoteMember
+	// RPC.
 	ClusterServicePromoteMemberProcedure = "/holdfast.v1.ClusterService/PromoteMember"
-	// ClusterServiceRemoveMemberProcedure is the fully-qualified name of the ClusterService's
-	// RemoveMember RPC.
+	// ClusterServiceRemoveMemberProcedure is the procedure name of the ClusterService's RemoveMember
+	// RPC.
 	ClusterServiceRemoveMemberProcedure = "/holdfast.v1.ClusterService/RemoveMember"
-	// ClusterServiceReadmitMemberProcedure is the fully-qualified name of the ClusterService's
-	// ReadmitMember RPC.
+	// ClusterServiceReadmitMemberProcedure is the procedure name of the ClusterService's ReadmitMember
+	// RPC.
 	ClusterServiceReadmitMemberProcedure = "/holdfast.v1.ClusterService/ReadmitMember"
-	// ClusterServiceTransferLeadershipProcedure is the fully-qualified name of the ClusterService's
+	// ClusterServiceTransferLeadershipProcedure is the procedure name of the ClusterService's
 	// TransferLeadership RPC.
 	ClusterServiceTransferLeadershipProcedure = "/holdfast.v1.ClusterService/TransferLeadership"
-	// ClusterServiceEndGracePeriodProcedure is the fully-qualified name of the ClusterService's
+	// ClusterServiceEndGracePeriodProcedure is the procedure name of the ClusterService's
 	// EndGracePeriod RPC.
 	ClusterServiceEndGracePeriodProcedure = "/holdfast.v1.ClusterService/EndGracePeriod"
-	// ClusterServicePromoteStandbyProcedure is the fully-qualified name of the ClusterService's
+	// ClusterServicePromoteStandbyProcedure is the procedure name of the ClusterService's
 	// PromoteStandby RPC.
 	ClusterServicePromoteStandbyProcedure = "/holdfast.v1.ClusterService/PromoteStandby"
-	// ClusterServiceClearRollbackProcedure is the fully-qualified name of the ClusterService's
-	// ClearRollback RPC.
+	// ClusterServiceClearRollbackProcedure is the procedure name of the ClusterService's ClearRollback
+	// RPC.
 	ClusterServiceClearRollbackProcedure = "/holdfast.v1.ClusterService/ClearRollback"
+)
+
+var (
+	clusterServiceGetStatusSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("GetStatus"),
+			Procedure:  ClusterServiceGetStatusProcedure,
+		}
+	})
+	clusterServiceDiagnoseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("Diagnose"),
+			Procedure:  ClusterServiceDiagnoseProcedure,
+		}
+	})
+	clusterServiceAwaitLeaderSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("AwaitLeader"),
+			Procedure:  ClusterServiceAwaitLeaderProcedure,
+		}
+	})
+	clusterServiceAddMemberSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("AddMember"),
+			Procedure:  ClusterServiceAddMemberProcedure,
+		}
+	})
+	clusterServicePromoteMemberSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("PromoteMember"),
+			Procedure:  ClusterServicePromoteMemberProcedure,
+		}
+	})
+	clusterServiceRemoveMemberSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("RemoveMember"),
+			Procedure:  ClusterServiceRemoveMemberProcedure,
+		}
+	})
+	clusterServiceReadmitMemberSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("ReadmitMember"),
+			Procedure:  ClusterServiceReadmitMemberProcedure,
+		}
+	})
+	clusterServiceTransferLeadershipSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("TransferLeadership"),
+			Procedure:  ClusterServiceTransferLeadershipProcedure,
+		}
+	})
+	clusterServiceEndGracePeriodSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("EndGracePeriod"),
+			Procedure:  ClusterServiceEndGracePeriodProcedure,
+		}
+	})
+	clusterServicePromoteStandbySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("PromoteStandby"),
+			Procedure:  ClusterServicePromoteStandbyProcedure,
+		}
+	})
+	clusterServiceClearRollbackSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods().ByName("ClearRollback"),
+			Procedure:  ClusterServiceClearRollbackProcedure,
+		}
+	})
 )
 
 // ClusterServiceClient is a client for the holdfast.v1.ClusterService service.
@@ -107,198 +175,10 @@ type ClusterServiceClient interface {
 	ClearRollback(context.Context, *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error)
 }
 
-// NewClusterServiceClient constructs a client for the holdfast.v1.ClusterService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) ClusterServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	clusterServiceMethods := v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods()
-	return &clusterServiceClient{
-		getStatus: connect.NewClient[v1.GetStatusRequest, v1.GetStatusResponse](
-			httpClient,
-			baseURL+ClusterServiceGetStatusProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("GetStatus")),
-			connect.WithClientOptions(opts...),
-		),
-		diagnose: connect.NewClient[v1.DiagnoseRequest, v1.DiagnoseResponse](
-			httpClient,
-			baseURL+ClusterServiceDiagnoseProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("Diagnose")),
-			connect.WithClientOptions(opts...),
-		),
-		awaitLeader: connect.NewClient[v1.AwaitLeaderRequest, v1.AwaitLeaderResponse](
-			httpClient,
-			baseURL+ClusterServiceAwaitLeaderProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("AwaitLeader")),
-			connect.WithClientOptions(opts...),
-		),
-		addMember: connect.NewClient[v1.AddMemberRequest, v1.AddMemberResponse](
-			httpClient,
-			baseURL+ClusterServiceAddMemberProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("AddMember")),
-			connect.WithClientOptions(opts...),
-		),
-		promoteMember: connect.NewClient[v1.PromoteMemberRequest, v1.PromoteMemberResponse](
-			httpClient,
-			baseURL+ClusterServicePromoteMemberProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("PromoteMember")),
-			connect.WithClientOptions(opts...),
-		),
-		removeMember: connect.NewClient[v1.RemoveMemberRequest, v1.RemoveMemberResponse](
-			httpClient,
-			baseURL+ClusterServiceRemoveMemberProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("RemoveMember")),
-			connect.WithClientOptions(opts...),
-		),
-		readmitMember: connect.NewClient[v1.ReadmitMemberRequest, v1.ReadmitMemberResponse](
-			httpClient,
-			baseURL+ClusterServiceReadmitMemberProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("ReadmitMember")),
-			connect.WithClientOptions(opts...),
-		),
-		transferLeadership: connect.NewClient[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse](
-			httpClient,
-			baseURL+ClusterServiceTransferLeadershipProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("TransferLeadership")),
-			connect.WithClientOptions(opts...),
-		),
-		endGracePeriod: connect.NewClient[v1.EndGracePeriodRequest, v1.EndGracePeriodResponse](
-			httpClient,
-			baseURL+ClusterServiceEndGracePeriodProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("EndGracePeriod")),
-			connect.WithClientOptions(opts...),
-		),
-		promoteStandby: connect.NewClient[v1.PromoteStandbyRequest, v1.PromoteStandbyResponse](
-			httpClient,
-			baseURL+ClusterServicePromoteStandbyProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("PromoteStandby")),
-			connect.WithClientOptions(opts...),
-		),
-		clearRollback: connect.NewClient[v1.ClearRollbackRequest, v1.ClearRollbackResponse](
-			httpClient,
-			baseURL+ClusterServiceClearRollbackProcedure,
-			connect.WithSchema(clusterServiceMethods.ByName("ClearRollback")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// clusterServiceClient implements ClusterServiceClient.
-type clusterServiceClient struct {
-	getStatus          *connect.Client[v1.GetStatusRequest, v1.GetStatusResponse]
-	diagnose           *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
-	awaitLeader        *connect.Client[v1.AwaitLeaderRequest, v1.AwaitLeaderResponse]
-	addMember          *connect.Client[v1.AddMemberRequest, v1.AddMemberResponse]
-	promoteMember      *connect.Client[v1.PromoteMemberRequest, v1.PromoteMemberResponse]
-	removeMember       *connect.Client[v1.RemoveMemberRequest, v1.RemoveMemberResponse]
-	readmitMember      *connect.Client[v1.ReadmitMemberRequest, v1.ReadmitMemberResponse]
-	transferLeadership *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
-	endGracePeriod     *connect.Client[v1.EndGracePeriodRequest, v1.EndGracePeriodResponse]
-	promoteStandby     *connect.Client[v1.PromoteStandbyRequest, v1.PromoteStandbyResponse]
-	clearRollback      *connect.Client[v1.ClearRollbackRequest, v1.ClearRollbackResponse]
-}
-
-// GetStatus calls holdfast.v1.ClusterService.GetStatus.
-func (c *clusterServiceClient) GetStatus(ctx context.Context, req *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
-	response, err := c.getStatus.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Diagnose calls holdfast.v1.ClusterService.Diagnose.
-func (c *clusterServiceClient) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
-	response, err := c.diagnose.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// AwaitLeader calls holdfast.v1.ClusterService.AwaitLeader.
-func (c *clusterServiceClient) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
-	response, err := c.awaitLeader.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// AddMember calls holdfast.v1.ClusterService.AddMember.
-func (c *clusterServiceClient) AddMember(ctx context.Context, req *v1.AddMemberRequest) (*v1.AddMemberResponse, error) {
-	response, err := c.addMember.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PromoteMember calls holdfast.v1.ClusterService.PromoteMember.
-func (c *clusterServiceClient) PromoteMember(ctx context.Context, req *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error) {
-	response, err := c.promoteMember.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RemoveMember calls holdfast.v1.ClusterService.RemoveMember.
-func (c *clusterServiceClient) RemoveMember(ctx context.Context, req *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error) {
-	response, err := c.removeMember.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ReadmitMember calls holdfast.v1.ClusterService.ReadmitMember.
-func (c *clusterServiceClient) ReadmitMember(ctx context.Context, req *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error) {
-	response, err := c.readmitMember.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// TransferLeadership calls holdfast.v1.ClusterService.TransferLeadership.
-func (c *clusterServiceClient) TransferLeadership(ctx context.Context, req *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {
-	response, err := c.transferLeadership.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// EndGracePeriod calls holdfast.v1.ClusterService.EndGracePeriod.
-func (c *clusterServiceClient) EndGracePeriod(ctx context.Context, req *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error) {
-	response, err := c.endGracePeriod.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// PromoteStandby calls holdfast.v1.ClusterService.PromoteStandby.
-func (c *clusterServiceClient) PromoteStandby(ctx context.Context, req *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error) {
-	response, err := c.promoteStandby.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ClearRollback calls holdfast.v1.ClusterService.ClearRollback.
-func (c *clusterServiceClient) ClearRollback(ctx context.Context, req *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error) {
-	response, err := c.clearRollback.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewClusterServiceClient constructs a client for the holdfast.v1.ClusterService service. Multiple
+// service clients may share a single connect.Client.
+func NewClusterServiceClient(client *connect.Client) ClusterServiceClient {
+	return &clusterServiceClient{client: client}
 }
 
 // ClusterServiceHandler is an implementation of the holdfast.v1.ClusterService service.
@@ -341,152 +221,294 @@ type ClusterServiceHandler interface {
 	ClearRollback(context.Context, *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error)
 }
 
-// NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	clusterServiceMethods := v1.File_holdfast_v1_cluster_proto.Services().ByName("ClusterService").Methods()
-	clusterServiceGetStatusHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceGetStatusProcedure,
-		svc.GetStatus,
-		connect.WithSchema(clusterServiceMethods.ByName("GetStatus")),
-		connect.WithHandlerOptions(opts...),
+// RegisterClusterServiceHandler registers svc as the holdfast.v1.ClusterService implementation on
+// server.
+func RegisterClusterServiceHandler(server *connect.Server, svc ClusterServiceHandler) {
+	adapter := clusterServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: clusterServiceGetStatusSpec(), Handler: adapter.getStatus},
+		connect.Method{Spec: clusterServiceDiagnoseSpec(), Handler: adapter.diagnose},
+		connect.Method{Spec: clusterServiceAwaitLeaderSpec(), Handler: adapter.awaitLeader},
+		connect.Method{Spec: clusterServiceAddMemberSpec(), Handler: adapter.addMember},
+		connect.Method{Spec: clusterServicePromoteMemberSpec(), Handler: adapter.promoteMember},
+		connect.Method{Spec: clusterServiceRemoveMemberSpec(), Handler: adapter.removeMember},
+		connect.Method{Spec: clusterServiceReadmitMemberSpec(), Handler: adapter.readmitMember},
+		connect.Method{Spec: clusterServiceTransferLeadershipSpec(), Handler: adapter.transferLeadership},
+		connect.Method{Spec: clusterServiceEndGracePeriodSpec(), Handler: adapter.endGracePeriod},
+		connect.Method{Spec: clusterServicePromoteStandbySpec(), Handler: adapter.promoteStandby},
+		connect.Method{Spec: clusterServiceClearRollbackSpec(), Handler: adapter.clearRollback},
 	)
-	clusterServiceDiagnoseHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceDiagnoseProcedure,
-		svc.Diagnose,
-		connect.WithSchema(clusterServiceMethods.ByName("Diagnose")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceAwaitLeaderHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceAwaitLeaderProcedure,
-		svc.AwaitLeader,
-		connect.WithSchema(clusterServiceMethods.ByName("AwaitLeader")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceAddMemberHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceAddMemberProcedure,
-		svc.AddMember,
-		connect.WithSchema(clusterServiceMethods.ByName("AddMember")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServicePromoteMemberHandler := connect.NewUnaryHandlerSimple(
-		ClusterServicePromoteMemberProcedure,
-		svc.PromoteMember,
-		connect.WithSchema(clusterServiceMethods.ByName("PromoteMember")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceRemoveMemberHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceRemoveMemberProcedure,
-		svc.RemoveMember,
-		connect.WithSchema(clusterServiceMethods.ByName("RemoveMember")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceReadmitMemberHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceReadmitMemberProcedure,
-		svc.ReadmitMember,
-		connect.WithSchema(clusterServiceMethods.ByName("ReadmitMember")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceTransferLeadershipHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceTransferLeadershipProcedure,
-		svc.TransferLeadership,
-		connect.WithSchema(clusterServiceMethods.ByName("TransferLeadership")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceEndGracePeriodHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceEndGracePeriodProcedure,
-		svc.EndGracePeriod,
-		connect.WithSchema(clusterServiceMethods.ByName("EndGracePeriod")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServicePromoteStandbyHandler := connect.NewUnaryHandlerSimple(
-		ClusterServicePromoteStandbyProcedure,
-		svc.PromoteStandby,
-		connect.WithSchema(clusterServiceMethods.ByName("PromoteStandby")),
-		connect.WithHandlerOptions(opts...),
-	)
-	clusterServiceClearRollbackHandler := connect.NewUnaryHandlerSimple(
-		ClusterServiceClearRollbackProcedure,
-		svc.ClearRollback,
-		connect.WithSchema(clusterServiceMethods.ByName("ClearRollback")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case ClusterServiceGetStatusProcedure:
-			clusterServiceGetStatusHandler.ServeHTTP(w, r)
-		case ClusterServiceDiagnoseProcedure:
-			clusterServiceDiagnoseHandler.ServeHTTP(w, r)
-		case ClusterServiceAwaitLeaderProcedure:
-			clusterServiceAwaitLeaderHandler.ServeHTTP(w, r)
-		case ClusterServiceAddMemberProcedure:
-			clusterServiceAddMemberHandler.ServeHTTP(w, r)
-		case ClusterServicePromoteMemberProcedure:
-			clusterServicePromoteMemberHandler.ServeHTTP(w, r)
-		case ClusterServiceRemoveMemberProcedure:
-			clusterServiceRemoveMemberHandler.ServeHTTP(w, r)
-		case ClusterServiceReadmitMemberProcedure:
-			clusterServiceReadmitMemberHandler.ServeHTTP(w, r)
-		case ClusterServiceTransferLeadershipProcedure:
-			clusterServiceTransferLeadershipHandler.ServeHTTP(w, r)
-		case ClusterServiceEndGracePeriodProcedure:
-			clusterServiceEndGracePeriodHandler.ServeHTTP(w, r)
-		case ClusterServicePromoteStandbyProcedure:
-			clusterServicePromoteStandbyHandler.ServeHTTP(w, r)
-		case ClusterServiceClearRollbackProcedure:
-			clusterServiceClearRollbackHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedClusterServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedClusterServiceHandler struct{}
 
 func (UnimplementedClusterServiceHandler) GetStatus(context.Context, *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.GetStatus is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.GetStatus is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) Diagnose(context.Context, *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Diagnose is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.Diagnose is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) AwaitLeader(context.Context, *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.AwaitLeader is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.AwaitLeader is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) AddMember(context.Context, *v1.AddMemberRequest) (*v1.AddMemberResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.AddMember is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.AddMember is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) PromoteMember(context.Context, *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.PromoteMember is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.PromoteMember is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) RemoveMember(context.Context, *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.RemoveMember is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.RemoveMember is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) ReadmitMember(context.Context, *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.ReadmitMember is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.ReadmitMember is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) TransferLeadership(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.TransferLeadership is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.TransferLeadership is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) EndGracePeriod(context.Context, *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.EndGracePeriod is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.EndGracePeriod is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) PromoteStandby(context.Context, *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.PromoteStandby is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.PromoteStandby is not implemented")
 }
 
 func (UnimplementedClusterServiceHandler) ClearRollback(context.Context, *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.ClearRollback is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.ClusterService.ClearRollback is not implemented")
+}
+
+type clusterServiceClient struct {
+	client *connect.Client
+}
+
+func (c *clusterServiceClient) GetStatus(ctx context.Context, req *v1.GetStatusRequest) (*v1.GetStatusResponse, error) {
+	var res v1.GetStatusResponse
+	if err := c.client.CallUnary(ctx, clusterServiceGetStatusSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) Diagnose(ctx context.Context, req *v1.DiagnoseRequest) (*v1.DiagnoseResponse, error) {
+	var res v1.DiagnoseResponse
+	if err := c.client.CallUnary(ctx, clusterServiceDiagnoseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) AwaitLeader(ctx context.Context, req *v1.AwaitLeaderRequest) (*v1.AwaitLeaderResponse, error) {
+	var res v1.AwaitLeaderResponse
+	if err := c.client.CallUnary(ctx, clusterServiceAwaitLeaderSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) AddMember(ctx context.Context, req *v1.AddMemberRequest) (*v1.AddMemberResponse, error) {
+	var res v1.AddMemberResponse
+	if err := c.client.CallUnary(ctx, clusterServiceAddMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) PromoteMember(ctx context.Context, req *v1.PromoteMemberRequest) (*v1.PromoteMemberResponse, error) {
+	var res v1.PromoteMemberResponse
+	if err := c.client.CallUnary(ctx, clusterServicePromoteMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) RemoveMember(ctx context.Context, req *v1.RemoveMemberRequest) (*v1.RemoveMemberResponse, error) {
+	var res v1.RemoveMemberResponse
+	if err := c.client.CallUnary(ctx, clusterServiceRemoveMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) ReadmitMember(ctx context.Context, req *v1.ReadmitMemberRequest) (*v1.ReadmitMemberResponse, error) {
+	var res v1.ReadmitMemberResponse
+	if err := c.client.CallUnary(ctx, clusterServiceReadmitMemberSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) TransferLeadership(ctx context.Context, req *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {
+	var res v1.TransferLeadershipResponse
+	if err := c.client.CallUnary(ctx, clusterServiceTransferLeadershipSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) EndGracePeriod(ctx context.Context, req *v1.EndGracePeriodRequest) (*v1.EndGracePeriodResponse, error) {
+	var res v1.EndGracePeriodResponse
+	if err := c.client.CallUnary(ctx, clusterServiceEndGracePeriodSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) PromoteStandby(ctx context.Context, req *v1.PromoteStandbyRequest) (*v1.PromoteStandbyResponse, error) {
+	var res v1.PromoteStandbyResponse
+	if err := c.client.CallUnary(ctx, clusterServicePromoteStandbySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *clusterServiceClient) ClearRollback(ctx context.Context, req *v1.ClearRollbackRequest) (*v1.ClearRollbackResponse, error) {
+	var res v1.ClearRollbackResponse
+	if err := c.client.CallUnary(ctx, clusterServiceClearRollbackSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type clusterServiceHandler struct{ svc ClusterServiceHandler }
+
+func (h clusterServiceHandler) getStatus(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetStatusRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetStatus(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) diagnose(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DiagnoseRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Diagnose(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) awaitLeader(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AwaitLeaderRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.AwaitLeader(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) addMember(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AddMemberRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.AddMember(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) promoteMember(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PromoteMemberRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PromoteMember(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) removeMember(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveMemberRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RemoveMember(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) readmitMember(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReadmitMemberRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ReadmitMember(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) transferLeadership(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.TransferLeadershipRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.TransferLeadership(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) endGracePeriod(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EndGracePeriodRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.EndGracePeriod(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) promoteStandby(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.PromoteStandbyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.PromoteStandby(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h clusterServiceHandler) clearRollback(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ClearRollbackRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ClearRollback(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

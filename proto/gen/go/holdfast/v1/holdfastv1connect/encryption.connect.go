@@ -5,40 +5,48 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// EncryptionServiceName is the fully-qualified name of the EncryptionService service.
 	EncryptionServiceName = "holdfast.v1.EncryptionService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// EncryptionServiceGetEncryptionStatusProcedure is the fully-qualified name of the
-	// EncryptionService's GetEncryptionStatus RPC.
+	// EncryptionServiceGetEncryptionStatusProcedure is the procedure name of the EncryptionService's
+	// GetEncryptionStatus RPC.
 	EncryptionServiceGetEncryptionStatusProcedure = "/holdfast.v1.EncryptionService/GetEncryptionStatus"
-	// EncryptionServiceRotateEncryptionKeysProcedure is the fully-qualified name of the
-	// EncryptionService's RotateEncryptionKeys RPC.
+	// EncryptionServiceRotateEncryptionKeysProcedure is the procedure name of the EncryptionService's
+	// RotateEncryptionKeys RPC.
 	EncryptionServiceRotateEncryptionKeysProcedure = "/holdfast.v1.EncryptionService/RotateEncryptionKeys"
+)
+
+var (
+	encryptionServiceGetEncryptionStatusSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_encryption_proto.Services().ByName("EncryptionService").Methods().ByName("GetEncryptionStatus"),
+			Procedure:  EncryptionServiceGetEncryptionStatusProcedure,
+		}
+	})
+	encryptionServiceRotateEncryptionKeysSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_encryption_proto.Services().ByName("EncryptionService").Methods().ByName("RotateEncryptionKeys"),
+			Procedure:  EncryptionServiceRotateEncryptionKeysProcedure,
+		}
+	})
 )
 
 // EncryptionServiceClient is a client for the holdfast.v1.EncryptionService service.
@@ -51,54 +59,10 @@ type EncryptionServiceClient interface {
 	RotateEncryptionKeys(context.Context, *v1.RotateEncryptionKeysRequest) (*v1.RotateEncryptionKeysResponse, error)
 }
 
-// NewEncryptionServiceClient constructs a client for the holdfast.v1.EncryptionService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewEncryptionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) EncryptionServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	encryptionServiceMethods := v1.File_holdfast_v1_encryption_proto.Services().ByName("EncryptionService").Methods()
-	return &encryptionServiceClient{
-		getEncryptionStatus: connect.NewClient[v1.GetEncryptionStatusRequest, v1.GetEncryptionStatusResponse](
-			httpClient,
-			baseURL+EncryptionServiceGetEncryptionStatusProcedure,
-			connect.WithSchema(encryptionServiceMethods.ByName("GetEncryptionStatus")),
-			connect.WithClientOptions(opts...),
-		),
-		rotateEncryptionKeys: connect.NewClient[v1.RotateEncryptionKeysRequest, v1.RotateEncryptionKeysResponse](
-			httpClient,
-			baseURL+EncryptionServiceRotateEncryptionKeysProcedure,
-			connect.WithSchema(encryptionServiceMethods.ByName("RotateEncryptionKeys")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// encryptionServiceClient implements EncryptionServiceClient.
-type encryptionServiceClient struct {
-	getEncryptionStatus  *connect.Client[v1.GetEncryptionStatusRequest, v1.GetEncryptionStatusResponse]
-	rotateEncryptionKeys *connect.Client[v1.RotateEncryptionKeysRequest, v1.RotateEncryptionKeysResponse]
-}
-
-// GetEncryptionStatus calls holdfast.v1.EncryptionService.GetEncryptionStatus.
-func (c *encryptionServiceClient) GetEncryptionStatus(ctx context.Context, req *v1.GetEncryptionStatusRequest) (*v1.GetEncryptionStatusResponse, error) {
-	response, err := c.getEncryptionStatus.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RotateEncryptionKeys calls holdfast.v1.EncryptionService.RotateEncryptionKeys.
-func (c *encryptionServiceClient) RotateEncryptionKeys(ctx context.Context, req *v1.RotateEncryptionKeysRequest) (*v1.RotateEncryptionKeysResponse, error) {
-	response, err := c.rotateEncryptionKeys.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewEncryptionServiceClient constructs a client for the holdfast.v1.EncryptionService service.
+// Multiple service clients may share a single connect.Client.
+func NewEncryptionServiceClient(client *connect.Client) EncryptionServiceClient {
+	return &encryptionServiceClient{client: client}
 }
 
 // EncryptionServiceHandler is an implementation of the holdfast.v1.EncryptionService service.
@@ -111,44 +75,69 @@ type EncryptionServiceHandler interface {
 	RotateEncryptionKeys(context.Context, *v1.RotateEncryptionKeysRequest) (*v1.RotateEncryptionKeysResponse, error)
 }
 
-// NewEncryptionServiceHandler builds an HTTP handler from the service implementation. It returns
-// the path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewEncryptionServiceHandler(svc EncryptionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	encryptionServiceMethods := v1.File_holdfast_v1_encryption_proto.Services().ByName("EncryptionService").Methods()
-	encryptionServiceGetEncryptionStatusHandler := connect.NewUnaryHandlerSimple(
-		EncryptionServiceGetEncryptionStatusProcedure,
-		svc.GetEncryptionStatus,
-		connect.WithSchema(encryptionServiceMethods.ByName("GetEncryptionStatus")),
-		connect.WithHandlerOptions(opts...),
+// RegisterEncryptionServiceHandler registers svc as the holdfast.v1.EncryptionService
+// implementation on server.
+func RegisterEncryptionServiceHandler(server *connect.Server, svc EncryptionServiceHandler) {
+	adapter := encryptionServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: encryptionServiceGetEncryptionStatusSpec(), Handler: adapter.getEncryptionStatus},
+		connect.Method{Spec: encryptionServiceRotateEncryptionKeysSpec(), Handler: adapter.rotateEncryptionKeys},
 	)
-	encryptionServiceRotateEncryptionKeysHandler := connect.NewUnaryHandlerSimple(
-		EncryptionServiceRotateEncryptionKeysProcedure,
-		svc.RotateEncryptionKeys,
-		connect.WithSchema(encryptionServiceMethods.ByName("RotateEncryptionKeys")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.EncryptionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case EncryptionServiceGetEncryptionStatusProcedure:
-			encryptionServiceGetEncryptionStatusHandler.ServeHTTP(w, r)
-		case EncryptionServiceRotateEncryptionKeysProcedure:
-			encryptionServiceRotateEncryptionKeysHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedEncryptionServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedEncryptionServiceHandler struct{}
 
 func (UnimplementedEncryptionServiceHandler) GetEncryptionStatus(context.Context, *v1.GetEncryptionStatusRequest) (*v1.GetEncryptionStatusResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.EncryptionService.GetEncryptionStatus is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.EncryptionService.GetEncryptionStatus is not implemented")
 }
 
 func (UnimplementedEncryptionServiceHandler) RotateEncryptionKeys(context.Context, *v1.RotateEncryptionKeysRequest) (*v1.RotateEncryptionKeysResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.EncryptionService.RotateEncryptionKeys is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.EncryptionService.RotateEncryptionKeys is not implemented")
+}
+
+type encryptionServiceClient struct {
+	client *connect.Client
+}
+
+func (c *encryptionServiceClient) GetEncryptionStatus(ctx context.Context, req *v1.GetEncryptionStatusRequest) (*v1.GetEncryptionStatusResponse, error) {
+	var res v1.GetEncryptionStatusResponse
+	if err := c.client.CallUnary(ctx, encryptionServiceGetEncryptionStatusSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *encryptionServiceClient) RotateEncryptionKeys(ctx context.Context, req *v1.RotateEncryptionKeysRequest) (*v1.RotateEncryptionKeysResponse, error) {
+	var res v1.RotateEncryptionKeysResponse
+	if err := c.client.CallUnary(ctx, encryptionServiceRotateEncryptionKeysSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type encryptionServiceHandler struct{ svc EncryptionServiceHandler }
+
+func (h encryptionServiceHandler) getEncryptionStatus(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetEncryptionStatusRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetEncryptionStatus(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h encryptionServiceHandler) rotateEncryptionKeys(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RotateEncryptionKeysRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RotateEncryptionKeys(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

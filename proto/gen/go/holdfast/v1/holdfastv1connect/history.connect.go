@@ -5,40 +5,46 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// HistoryServiceName is the fully-qualified name of the HistoryService service.
 	HistoryServiceName = "holdfast.v1.HistoryService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// HistoryServiceGetHistoryProcedure is the fully-qualified name of the HistoryService's GetHistory
-	// RPC.
+	// HistoryServiceGetHistoryProcedure is the procedure name of the HistoryService's GetHistory RPC.
 	HistoryServiceGetHistoryProcedure = "/holdfast.v1.HistoryService/GetHistory"
-	// HistoryServiceListOutagesProcedure is the fully-qualified name of the HistoryService's
-	// ListOutages RPC.
+	// HistoryServiceListOutagesProcedure is the procedure name of the HistoryService's ListOutages RPC.
 	HistoryServiceListOutagesProcedure = "/holdfast.v1.HistoryService/ListOutages"
+)
+
+var (
+	historyServiceGetHistorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_history_proto.Services().ByName("HistoryService").Methods().ByName("GetHistory"),
+			Procedure:  HistoryServiceGetHistoryProcedure,
+		}
+	})
+	historyServiceListOutagesSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_history_proto.Services().ByName("HistoryService").Methods().ByName("ListOutages"),
+			Procedure:  HistoryServiceListOutagesProcedure,
+		}
+	})
 )
 
 // HistoryServiceClient is a client for the holdfast.v1.HistoryService service.
@@ -51,54 +57,10 @@ type HistoryServiceClient interface {
 	ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error)
 }
 
-// NewHistoryServiceClient constructs a client for the holdfast.v1.HistoryService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewHistoryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) HistoryServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	historyServiceMethods := v1.File_holdfast_v1_history_proto.Services().ByName("HistoryService").Methods()
-	return &historyServiceClient{
-		getHistory: connect.NewClient[v1.GetHistoryRequest, v1.GetHistoryResponse](
-			httpClient,
-			baseURL+HistoryServiceGetHistoryProcedure,
-			connect.WithSchema(historyServiceMethods.ByName("GetHistory")),
-			connect.WithClientOptions(opts...),
-		),
-		listOutages: connect.NewClient[v1.ListOutagesRequest, v1.ListOutagesResponse](
-			httpClient,
-			baseURL+HistoryServiceListOutagesProcedure,
-			connect.WithSchema(historyServiceMethods.ByName("ListOutages")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// historyServiceClient implements HistoryServiceClient.
-type historyServiceClient struct {
-	getHistory  *connect.Client[v1.GetHistoryRequest, v1.GetHistoryResponse]
-	listOutages *connect.Client[v1.ListOutagesRequest, v1.ListOutagesResponse]
-}
-
-// GetHistory calls holdfast.v1.HistoryService.GetHistory.
-func (c *historyServiceClient) GetHistory(ctx context.Context, req *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error) {
-	response, err := c.getHistory.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListOutages calls holdfast.v1.HistoryService.ListOutages.
-func (c *historyServiceClient) ListOutages(ctx context.Context, req *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error) {
-	response, err := c.listOutages.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewHistoryServiceClient constructs a client for the holdfast.v1.HistoryService service. Multiple
+// service clients may share a single connect.Client.
+func NewHistoryServiceClient(client *connect.Client) HistoryServiceClient {
+	return &historyServiceClient{client: client}
 }
 
 // HistoryServiceHandler is an implementation of the holdfast.v1.HistoryService service.
@@ -111,44 +73,69 @@ type HistoryServiceHandler interface {
 	ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error)
 }
 
-// NewHistoryServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewHistoryServiceHandler(svc HistoryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	historyServiceMethods := v1.File_holdfast_v1_history_proto.Services().ByName("HistoryService").Methods()
-	historyServiceGetHistoryHandler := connect.NewUnaryHandlerSimple(
-		HistoryServiceGetHistoryProcedure,
-		svc.GetHistory,
-		connect.WithSchema(historyServiceMethods.ByName("GetHistory")),
-		connect.WithHandlerOptions(opts...),
+// RegisterHistoryServiceHandler registers svc as the holdfast.v1.HistoryService implementation on
+// server.
+func RegisterHistoryServiceHandler(server *connect.Server, svc HistoryServiceHandler) {
+	adapter := historyServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: historyServiceGetHistorySpec(), Handler: adapter.getHistory},
+		connect.Method{Spec: historyServiceListOutagesSpec(), Handler: adapter.listOutages},
 	)
-	historyServiceListOutagesHandler := connect.NewUnaryHandlerSimple(
-		HistoryServiceListOutagesProcedure,
-		svc.ListOutages,
-		connect.WithSchema(historyServiceMethods.ByName("ListOutages")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.HistoryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case HistoryServiceGetHistoryProcedure:
-			historyServiceGetHistoryHandler.ServeHTTP(w, r)
-		case HistoryServiceListOutagesProcedure:
-			historyServiceListOutagesHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedHistoryServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedHistoryServiceHandler struct{}
 
 func (UnimplementedHistoryServiceHandler) GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.HistoryService.GetHistory is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.HistoryService.GetHistory is not implemented")
 }
 
 func (UnimplementedHistoryServiceHandler) ListOutages(context.Context, *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.HistoryService.ListOutages is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.HistoryService.ListOutages is not implemented")
+}
+
+type historyServiceClient struct {
+	client *connect.Client
+}
+
+func (c *historyServiceClient) GetHistory(ctx context.Context, req *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error) {
+	var res v1.GetHistoryResponse
+	if err := c.client.CallUnary(ctx, historyServiceGetHistorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *historyServiceClient) ListOutages(ctx context.Context, req *v1.ListOutagesRequest) (*v1.ListOutagesResponse, error) {
+	var res v1.ListOutagesResponse
+	if err := c.client.CallUnary(ctx, historyServiceListOutagesSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type historyServiceHandler struct{ svc HistoryServiceHandler }
+
+func (h historyServiceHandler) getHistory(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetHistoryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetHistory(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h historyServiceHandler) listOutages(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListOutagesRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListOutages(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -5,54 +5,118 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// LockServiceName is the fully-qualified name of the LockService service.
 	LockServiceName = "holdfast.v1.LockService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// LockServiceExecuteProcedure is the fully-qualified name of the LockService's Execute RPC.
+	// LockServiceExecuteProcedure is the procedure name of the LockService's Execute RPC.
 	LockServiceExecuteProcedure = "/holdfast.v1.LockService/Execute"
-	// LockServiceAcquireProcedure is the fully-qualified name of the LockService's Acquire RPC.
+	// LockServiceAcquireProcedure is the procedure name of the LockService's Acquire RPC.
 	LockServiceAcquireProcedure = "/holdfast.v1.LockService/Acquire"
-	// LockServiceReleaseProcedure is the fully-qualified name of the LockService's Release RPC.
+	// LockServiceReleaseProcedure is the procedure name of the LockService's Release RPC.
 	LockServiceReleaseProcedure = "/holdfast.v1.LockService/Release"
-	// LockServiceConvertProcedure is the fully-qualified name of the LockService's Convert RPC.
+	// LockServiceConvertProcedure is the procedure name of the LockService's Convert RPC.
 	LockServiceConvertProcedure = "/holdfast.v1.LockService/Convert"
-	// LockServiceRenewProcedure is the fully-qualified name of the LockService's Renew RPC.
+	// LockServiceRenewProcedure is the procedure name of the LockService's Renew RPC.
 	LockServiceRenewProcedure = "/holdfast.v1.LockService/Renew"
-	// LockServiceCancelProcedure is the fully-qualified name of the LockService's Cancel RPC.
+	// LockServiceCancelProcedure is the procedure name of the LockService's Cancel RPC.
 	LockServiceCancelProcedure = "/holdfast.v1.LockService/Cancel"
-	// LockServiceGetLockProcedure is the fully-qualified name of the LockService's GetLock RPC.
+	// LockServiceGetLockProcedure is the procedure name of the LockService's GetLock RPC.
 	LockServiceGetLockProcedure = "/holdfast.v1.LockService/GetLock"
-	// LockServiceListLocksProcedure is the fully-qualified name of the LockService's ListLocks RPC.
+	// LockServiceListLocksProcedure is the procedure name of the LockService's ListLocks RPC.
 	LockServiceListLocksProcedure = "/holdfast.v1.LockService/ListLocks"
-	// LockServiceWatchLocksProcedure is the fully-qualified name of the LockService's WatchLocks RPC.
+	// LockServiceWatchLocksProcedure is the procedure name of the LockService's WatchLocks RPC.
 	LockServiceWatchLocksProcedure = "/holdfast.v1.LockService/WatchLocks"
-	// LockServiceExplainWaitProcedure is the fully-qualified name of the LockService's ExplainWait RPC.
+	// LockServiceExplainWaitProcedure is the procedure name of the LockService's ExplainWait RPC.
 	LockServiceExplainWaitProcedure = "/holdfast.v1.LockService/ExplainWait"
+)
+
+var (
+	lockServiceExecuteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("Execute"),
+			Procedure:  LockServiceExecuteProcedure,
+		}
+	})
+	lockServiceAcquireSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("Acquire"),
+			Procedure:  LockServiceAcquireProcedure,
+		}
+	})
+	lockServiceReleaseSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("Release"),
+			Procedure:  LockServiceReleaseProcedure,
+		}
+	})
+	lockServiceConvertSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("Convert"),
+			Procedure:  LockServiceConvertProcedure,
+		}
+	})
+	lockServiceRenewSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("Renew"),
+			Procedure:  LockServiceRenewProcedure,
+		}
+	})
+	lockServiceCancelSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("Cancel"),
+			Procedure:  LockServiceCancelProcedure,
+		}
+	})
+	lockServiceGetLockSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("GetLock"),
+			Procedure:  LockServiceGetLockProcedure,
+		}
+	})
+	lockServiceListLocksSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("ListLocks"),
+			Procedure:  LockServiceListLocksProcedure,
+		}
+	})
+	lockServiceWatchLocksSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("WatchLocks"),
+			Procedure:  LockServiceWatchLocksProcedure,
+		}
+	})
+	lockServiceExplainWaitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods().ByName("ExplainWait"),
+			Procedure:  LockServiceExplainWaitProcedure,
+		}
+	})
 )
 
 // LockServiceClient is a client for the holdfast.v1.LockService service.
@@ -94,183 +158,35 @@ type LockServiceClient interface {
 	// WatchLocks streams events for the locks at and below a prefix (HF-9.3). It sends a message at
 	// least every 10 s. The stream fails with COMPACTED if events after the cursor are no longer
 	// available, and with NO_QUORUM if the node has had no leader for 2 s.
-	WatchLocks(context.Context, *v1.WatchLocksRequest) (*connect.ServerStreamForClient[v1.WatchLocksResponse], error)
+	WatchLocks(context.Context, *v1.WatchLocksRequest) (LockServiceWatchLocksClientStream, error)
 	// ExplainWait returns the chain of blockers that a queued request is waiting for (HF-9.2).
 	ExplainWait(context.Context, *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error)
 }
 
-// NewLockServiceClient constructs a client for the holdfast.v1.LockService service. By default, it
-// uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and sends
-// uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC() or
-// connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewLockServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LockServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	lockServiceMethods := v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods()
-	return &lockServiceClient{
-		execute: connect.NewClient[v1.ExecuteRequest, v1.ExecuteResponse](
-			httpClient,
-			baseURL+LockServiceExecuteProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("Execute")),
-			connect.WithClientOptions(opts...),
-		),
-		acquire: connect.NewClient[v1.AcquireRequest, v1.AcquireResponse](
-			httpClient,
-			baseURL+LockServiceAcquireProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("Acquire")),
-			connect.WithClientOptions(opts...),
-		),
-		release: connect.NewClient[v1.ReleaseRequest, v1.ReleaseResponse](
-			httpClient,
-			baseURL+LockServiceReleaseProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("Release")),
-			connect.WithClientOptions(opts...),
-		),
-		convert: connect.NewClient[v1.ConvertRequest, v1.ConvertResponse](
-			httpClient,
-			baseURL+LockServiceConvertProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("Convert")),
-			connect.WithClientOptions(opts...),
-		),
-		renew: connect.NewClient[v1.RenewRequest, v1.RenewResponse](
-			httpClient,
-			baseURL+LockServiceRenewProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("Renew")),
-			connect.WithClientOptions(opts...),
-		),
-		cancel: connect.NewClient[v1.CancelRequest, v1.CancelResponse](
-			httpClient,
-			baseURL+LockServiceCancelProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("Cancel")),
-			connect.WithClientOptions(opts...),
-		),
-		getLock: connect.NewClient[v1.GetLockRequest, v1.GetLockResponse](
-			httpClient,
-			baseURL+LockServiceGetLockProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("GetLock")),
-			connect.WithClientOptions(opts...),
-		),
-		listLocks: connect.NewClient[v1.ListLocksRequest, v1.ListLocksResponse](
-			httpClient,
-			baseURL+LockServiceListLocksProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("ListLocks")),
-			connect.WithClientOptions(opts...),
-		),
-		watchLocks: connect.NewClient[v1.WatchLocksRequest, v1.WatchLocksResponse](
-			httpClient,
-			baseURL+LockServiceWatchLocksProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("WatchLocks")),
-			connect.WithClientOptions(opts...),
-		),
-		explainWait: connect.NewClient[v1.ExplainWaitRequest, v1.ExplainWaitResponse](
-			httpClient,
-			baseURL+LockServiceExplainWaitProcedure,
-			connect.WithSchema(lockServiceMethods.ByName("ExplainWait")),
-			connect.WithClientOptions(opts...),
-		),
+// NewLockServiceClient constructs a client for the holdfast.v1.LockService service. Multiple
+// service clients may share a single connect.Client.
+func NewLockServiceClient(client *connect.Client) LockServiceClient {
+	return &lockServiceClient{client: client}
+}
+
+// LockServiceWatchLocksClientStream is the client stream for the LockService's WatchLocks RPC.
+type LockServiceWatchLocksClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s LockServiceWatchLocksClientStream) Receive() (*v1.WatchLocksResponse, error) {
+	var res v1.WatchLocksResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// lockServiceClient implements LockServiceClient.
-type lockServiceClient struct {
-	execute     *connect.Client[v1.ExecuteRequest, v1.ExecuteResponse]
-	acquire     *connect.Client[v1.AcquireRequest, v1.AcquireResponse]
-	release     *connect.Client[v1.ReleaseRequest, v1.ReleaseResponse]
-	convert     *connect.Client[v1.ConvertRequest, v1.ConvertResponse]
-	renew       *connect.Client[v1.RenewRequest, v1.RenewResponse]
-	cancel      *connect.Client[v1.CancelRequest, v1.CancelResponse]
-	getLock     *connect.Client[v1.GetLockRequest, v1.GetLockResponse]
-	listLocks   *connect.Client[v1.ListLocksRequest, v1.ListLocksResponse]
-	watchLocks  *connect.Client[v1.WatchLocksRequest, v1.WatchLocksResponse]
-	explainWait *connect.Client[v1.ExplainWaitRequest, v1.ExplainWaitResponse]
-}
-
-// Execute calls holdfast.v1.LockService.Execute.
-func (c *lockServiceClient) Execute(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
-	response, err := c.execute.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Acquire calls holdfast.v1.LockService.Acquire.
-func (c *lockServiceClient) Acquire(ctx context.Context, req *v1.AcquireRequest) (*v1.AcquireResponse, error) {
-	response, err := c.acquire.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Release calls holdfast.v1.LockService.Release.
-func (c *lockServiceClient) Release(ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
-	response, err := c.release.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Convert calls holdfast.v1.LockService.Convert.
-func (c *lockServiceClient) Convert(ctx context.Context, req *v1.ConvertRequest) (*v1.ConvertResponse, error) {
-	response, err := c.convert.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Renew calls holdfast.v1.LockService.Renew.
-func (c *lockServiceClient) Renew(ctx context.Context, req *v1.RenewRequest) (*v1.RenewResponse, error) {
-	response, err := c.renew.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Cancel calls holdfast.v1.LockService.Cancel.
-func (c *lockServiceClient) Cancel(ctx context.Context, req *v1.CancelRequest) (*v1.CancelResponse, error) {
-	response, err := c.cancel.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// GetLock calls holdfast.v1.LockService.GetLock.
-func (c *lockServiceClient) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.GetLockResponse, error) {
-	response, err := c.getLock.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListLocks calls holdfast.v1.LockService.ListLocks.
-func (c *lockServiceClient) ListLocks(ctx context.Context, req *v1.ListLocksRequest) (*v1.ListLocksResponse, error) {
-	response, err := c.listLocks.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// WatchLocks calls holdfast.v1.LockService.WatchLocks.
-func (c *lockServiceClient) WatchLocks(ctx context.Context, req *v1.WatchLocksRequest) (*connect.ServerStreamForClient[v1.WatchLocksResponse], error) {
-	return c.watchLocks.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// ExplainWait calls holdfast.v1.LockService.ExplainWait.
-func (c *lockServiceClient) ExplainWait(ctx context.Context, req *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error) {
-	response, err := c.explainWait.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s LockServiceWatchLocksClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // LockServiceHandler is an implementation of the holdfast.v1.LockService service.
@@ -312,145 +228,284 @@ type LockServiceHandler interface {
 	// WatchLocks streams events for the locks at and below a prefix (HF-9.3). It sends a message at
 	// least every 10 s. The stream fails with COMPACTED if events after the cursor are no longer
 	// available, and with NO_QUORUM if the node has had no leader for 2 s.
-	WatchLocks(context.Context, *v1.WatchLocksRequest, *connect.ServerStream[v1.WatchLocksResponse]) error
+	WatchLocks(context.Context, *v1.WatchLocksRequest, LockServiceWatchLocksServerStream) error
 	// ExplainWait returns the chain of blockers that a queued request is waiting for (HF-9.2).
 	ExplainWait(context.Context, *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error)
 }
 
-// NewLockServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewLockServiceHandler(svc LockServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	lockServiceMethods := v1.File_holdfast_v1_lock_proto.Services().ByName("LockService").Methods()
-	lockServiceExecuteHandler := connect.NewUnaryHandlerSimple(
-		LockServiceExecuteProcedure,
-		svc.Execute,
-		connect.WithSchema(lockServiceMethods.ByName("Execute")),
-		connect.WithHandlerOptions(opts...),
+// RegisterLockServiceHandler registers svc as the holdfast.v1.LockService implementation on server.
+func RegisterLockServiceHandler(server *connect.Server, svc LockServiceHandler) {
+	adapter := lockServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: lockServiceExecuteSpec(), Handler: adapter.execute},
+		connect.Method{Spec: lockServiceAcquireSpec(), Handler: adapter.acquire},
+		connect.Method{Spec: lockServiceReleaseSpec(), Handler: adapter.release},
+		connect.Method{Spec: lockServiceConvertSpec(), Handler: adapter.convert},
+		connect.Method{Spec: lockServiceRenewSpec(), Handler: adapter.renew},
+		connect.Method{Spec: lockServiceCancelSpec(), Handler: adapter.cancel},
+		connect.Method{Spec: lockServiceGetLockSpec(), Handler: adapter.getLock},
+		connect.Method{Spec: lockServiceListLocksSpec(), Handler: adapter.listLocks},
+		connect.Method{Spec: lockServiceWatchLocksSpec(), Handler: adapter.watchLocks},
+		connect.Method{Spec: lockServiceExplainWaitSpec(), Handler: adapter.explainWait},
 	)
-	lockServiceAcquireHandler := connect.NewUnaryHandlerSimple(
-		LockServiceAcquireProcedure,
-		svc.Acquire,
-		connect.WithSchema(lockServiceMethods.ByName("Acquire")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceReleaseHandler := connect.NewUnaryHandlerSimple(
-		LockServiceReleaseProcedure,
-		svc.Release,
-		connect.WithSchema(lockServiceMethods.ByName("Release")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceConvertHandler := connect.NewUnaryHandlerSimple(
-		LockServiceConvertProcedure,
-		svc.Convert,
-		connect.WithSchema(lockServiceMethods.ByName("Convert")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceRenewHandler := connect.NewUnaryHandlerSimple(
-		LockServiceRenewProcedure,
-		svc.Renew,
-		connect.WithSchema(lockServiceMethods.ByName("Renew")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceCancelHandler := connect.NewUnaryHandlerSimple(
-		LockServiceCancelProcedure,
-		svc.Cancel,
-		connect.WithSchema(lockServiceMethods.ByName("Cancel")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceGetLockHandler := connect.NewUnaryHandlerSimple(
-		LockServiceGetLockProcedure,
-		svc.GetLock,
-		connect.WithSchema(lockServiceMethods.ByName("GetLock")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceListLocksHandler := connect.NewUnaryHandlerSimple(
-		LockServiceListLocksProcedure,
-		svc.ListLocks,
-		connect.WithSchema(lockServiceMethods.ByName("ListLocks")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceWatchLocksHandler := connect.NewServerStreamHandlerSimple(
-		LockServiceWatchLocksProcedure,
-		svc.WatchLocks,
-		connect.WithSchema(lockServiceMethods.ByName("WatchLocks")),
-		connect.WithHandlerOptions(opts...),
-	)
-	lockServiceExplainWaitHandler := connect.NewUnaryHandlerSimple(
-		LockServiceExplainWaitProcedure,
-		svc.ExplainWait,
-		connect.WithSchema(lockServiceMethods.ByName("ExplainWait")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.LockService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case LockServiceExecuteProcedure:
-			lockServiceExecuteHandler.ServeHTTP(w, r)
-		case LockServiceAcquireProcedure:
-			lockServiceAcquireHandler.ServeHTTP(w, r)
-		case LockServiceReleaseProcedure:
-			lockServiceReleaseHandler.ServeHTTP(w, r)
-		case LockServiceConvertProcedure:
-			lockServiceConvertHandler.ServeHTTP(w, r)
-		case LockServiceRenewProcedure:
-			lockServiceRenewHandler.ServeHTTP(w, r)
-		case LockServiceCancelProcedure:
-			lockServiceCancelHandler.ServeHTTP(w, r)
-		case LockServiceGetLockProcedure:
-			lockServiceGetLockHandler.ServeHTTP(w, r)
-		case LockServiceListLocksProcedure:
-			lockServiceListLocksHandler.ServeHTTP(w, r)
-		case LockServiceWatchLocksProcedure:
-			lockServiceWatchLocksHandler.ServeHTTP(w, r)
-		case LockServiceExplainWaitProcedure:
-			lockServiceExplainWaitHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// LockServiceWatchLocksServerStream is the server stream for the LockService's WatchLocks RPC.
+type LockServiceWatchLocksServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s LockServiceWatchLocksServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s LockServiceWatchLocksServerStream) Send(res *v1.WatchLocksResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedLockServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedLockServiceHandler struct{}
 
 func (UnimplementedLockServiceHandler) Execute(context.Context, *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.Execute is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.Execute is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) Acquire(context.Context, *v1.AcquireRequest) (*v1.AcquireResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.Acquire is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.Acquire is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) Release(context.Context, *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.Release is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.Release is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) Convert(context.Context, *v1.ConvertRequest) (*v1.ConvertResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.Convert is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.Convert is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) Renew(context.Context, *v1.RenewRequest) (*v1.RenewResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.Renew is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.Renew is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) Cancel(context.Context, *v1.CancelRequest) (*v1.CancelResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.Cancel is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.Cancel is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) GetLock(context.Context, *v1.GetLockRequest) (*v1.GetLockResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.GetLock is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.GetLock is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) ListLocks(context.Context, *v1.ListLocksRequest) (*v1.ListLocksResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.ListLocks is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.ListLocks is not implemented")
 }
 
-func (UnimplementedLockServiceHandler) WatchLocks(context.Context, *v1.WatchLocksRequest, *connect.ServerStream[v1.WatchLocksResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.WatchLocks is not implemented"))
+func (UnimplementedLockServiceHandler) WatchLocks(context.Context, *v1.WatchLocksRequest, LockServiceWatchLocksServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.WatchLocks is not implemented")
 }
 
 func (UnimplementedLockServiceHandler) ExplainWait(context.Context, *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.LockService.ExplainWait is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.LockService.ExplainWait is not implemented")
+}
+
+type lockServiceClient struct {
+	client *connect.Client
+}
+
+func (c *lockServiceClient) Execute(ctx context.Context, req *v1.ExecuteRequest) (*v1.ExecuteResponse, error) {
+	var res v1.ExecuteResponse
+	if err := c.client.CallUnary(ctx, lockServiceExecuteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) Acquire(ctx context.Context, req *v1.AcquireRequest) (*v1.AcquireResponse, error) {
+	var res v1.AcquireResponse
+	if err := c.client.CallUnary(ctx, lockServiceAcquireSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) Release(ctx context.Context, req *v1.ReleaseRequest) (*v1.ReleaseResponse, error) {
+	var res v1.ReleaseResponse
+	if err := c.client.CallUnary(ctx, lockServiceReleaseSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) Convert(ctx context.Context, req *v1.ConvertRequest) (*v1.ConvertResponse, error) {
+	var res v1.ConvertResponse
+	if err := c.client.CallUnary(ctx, lockServiceConvertSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) Renew(ctx context.Context, req *v1.RenewRequest) (*v1.RenewResponse, error) {
+	var res v1.RenewResponse
+	if err := c.client.CallUnary(ctx, lockServiceRenewSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) Cancel(ctx context.Context, req *v1.CancelRequest) (*v1.CancelResponse, error) {
+	var res v1.CancelResponse
+	if err := c.client.CallUnary(ctx, lockServiceCancelSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) GetLock(ctx context.Context, req *v1.GetLockRequest) (*v1.GetLockResponse, error) {
+	var res v1.GetLockResponse
+	if err := c.client.CallUnary(ctx, lockServiceGetLockSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) ListLocks(ctx context.Context, req *v1.ListLocksRequest) (*v1.ListLocksResponse, error) {
+	var res v1.ListLocksResponse
+	if err := c.client.CallUnary(ctx, lockServiceListLocksSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *lockServiceClient) WatchLocks(ctx context.Context, req *v1.WatchLocksRequest) (LockServiceWatchLocksClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, lockServiceWatchLocksSpec(), req)
+	if err != nil {
+		return LockServiceWatchLocksClientStream{}, err
+	}
+	return LockServiceWatchLocksClientStream{stream: stream}, nil
+}
+
+func (c *lockServiceClient) ExplainWait(ctx context.Context, req *v1.ExplainWaitRequest) (*v1.ExplainWaitResponse, error) {
+	var res v1.ExplainWaitResponse
+	if err := c.client.CallUnary(ctx, lockServiceExplainWaitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type lockServiceHandler struct{ svc LockServiceHandler }
+
+func (h lockServiceHandler) execute(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExecuteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Execute(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) acquire(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AcquireRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Acquire(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) release(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReleaseRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Release(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) convert(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ConvertRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Convert(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) renew(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenewRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Renew(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) cancel(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CancelRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Cancel(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) getLock(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetLockRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetLock(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) listLocks(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListLocksRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListLocks(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h lockServiceHandler) watchLocks(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.WatchLocksRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.WatchLocks(ctx, &req, LockServiceWatchLocksServerStream{stream: stream})
+}
+
+func (h lockServiceHandler) explainWait(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExplainWaitRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ExplainWait(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

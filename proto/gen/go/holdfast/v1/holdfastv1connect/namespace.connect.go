@@ -5,49 +5,77 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// NamespaceServiceName is the fully-qualified name of the NamespaceService service.
 	NamespaceServiceName = "holdfast.v1.NamespaceService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// NamespaceServiceGetDirectoryProcedure is the fully-qualified name of the NamespaceService's
+	// NamespaceServiceGetDirectoryProcedure is the procedure name of the NamespaceService's
 	// GetDirectory RPC.
 	NamespaceServiceGetDirectoryProcedure = "/holdfast.v1.NamespaceService/GetDirectory"
-	// NamespaceServiceMoveNamespaceProcedure is the fully-qualified name of the NamespaceService's
+	// NamespaceServiceMoveNamespaceProcedure is the procedure name of the NamespaceService's
 	// MoveNamespace RPC.
 	NamespaceServiceMoveNamespaceProcedure = "/holdfast.v1.NamespaceService/MoveNamespace"
-	// NamespaceServiceAbortMoveProcedure is the fully-qualified name of the NamespaceService's
-	// AbortMove RPC.
+	// NamespaceServiceAbortMoveProcedure is the procedure name of the NamespaceService's AbortMove RPC.
 	NamespaceServiceAbortMoveProcedure = "/holdfast.v1.NamespaceService/AbortMove"
-	// NamespaceServiceForgetClusterProcedure is the fully-qualified name of the NamespaceService's
+	// NamespaceServiceForgetClusterProcedure is the procedure name of the NamespaceService's
 	// ForgetCluster RPC.
 	NamespaceServiceForgetClusterProcedure = "/holdfast.v1.NamespaceService/ForgetCluster"
-	// NamespaceServiceForceReconcileProcedure is the fully-qualified name of the NamespaceService's
+	// NamespaceServiceForceReconcileProcedure is the procedure name of the NamespaceService's
 	// ForceReconcile RPC.
 	NamespaceServiceForceReconcileProcedure = "/holdfast.v1.NamespaceService/ForceReconcile"
+)
+
+var (
+	namespaceServiceGetDirectorySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods().ByName("GetDirectory"),
+			Procedure:  NamespaceServiceGetDirectoryProcedure,
+		}
+	})
+	namespaceServiceMoveNamespaceSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods().ByName("MoveNamespace"),
+			Procedure:  NamespaceServiceMoveNamespaceProcedure,
+		}
+	})
+	namespaceServiceAbortMoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods().ByName("AbortMove"),
+			Procedure:  NamespaceServiceAbortMoveProcedure,
+		}
+	})
+	namespaceServiceForgetClusterSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods().ByName("ForgetCluster"),
+			Procedure:  NamespaceServiceForgetClusterProcedure,
+		}
+	})
+	namespaceServiceForceReconcileSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods().ByName("ForceReconcile"),
+			Procedure:  NamespaceServiceForceReconcileProcedure,
+		}
+	})
 )
 
 // NamespaceServiceClient is a client for the holdfast.v1.NamespaceService service.
@@ -68,102 +96,10 @@ type NamespaceServiceClient interface {
 	ForceReconcile(context.Context, *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error)
 }
 
-// NewNamespaceServiceClient constructs a client for the holdfast.v1.NamespaceService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewNamespaceServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) NamespaceServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	namespaceServiceMethods := v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods()
-	return &namespaceServiceClient{
-		getDirectory: connect.NewClient[v1.GetDirectoryRequest, v1.GetDirectoryResponse](
-			httpClient,
-			baseURL+NamespaceServiceGetDirectoryProcedure,
-			connect.WithSchema(namespaceServiceMethods.ByName("GetDirectory")),
-			connect.WithClientOptions(opts...),
-		),
-		moveNamespace: connect.NewClient[v1.MoveNamespaceRequest, v1.MoveNamespaceResponse](
-			httpClient,
-			baseURL+NamespaceServiceMoveNamespaceProcedure,
-			connect.WithSchema(namespaceServiceMethods.ByName("MoveNamespace")),
-			connect.WithClientOptions(opts...),
-		),
-		abortMove: connect.NewClient[v1.AbortMoveRequest, v1.AbortMoveResponse](
-			httpClient,
-			baseURL+NamespaceServiceAbortMoveProcedure,
-			connect.WithSchema(namespaceServiceMethods.ByName("AbortMove")),
-			connect.WithClientOptions(opts...),
-		),
-		forgetCluster: connect.NewClient[v1.ForgetClusterRequest, v1.ForgetClusterResponse](
-			httpClient,
-			baseURL+NamespaceServiceForgetClusterProcedure,
-			connect.WithSchema(namespaceServiceMethods.ByName("ForgetCluster")),
-			connect.WithClientOptions(opts...),
-		),
-		forceReconcile: connect.NewClient[v1.ForceReconcileRequest, v1.ForceReconcileResponse](
-			httpClient,
-			baseURL+NamespaceServiceForceReconcileProcedure,
-			connect.WithSchema(namespaceServiceMethods.ByName("ForceReconcile")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// namespaceServiceClient implements NamespaceServiceClient.
-type namespaceServiceClient struct {
-	getDirectory   *connect.Client[v1.GetDirectoryRequest, v1.GetDirectoryResponse]
-	moveNamespace  *connect.Client[v1.MoveNamespaceRequest, v1.MoveNamespaceResponse]
-	abortMove      *connect.Client[v1.AbortMoveRequest, v1.AbortMoveResponse]
-	forgetCluster  *connect.Client[v1.ForgetClusterRequest, v1.ForgetClusterResponse]
-	forceReconcile *connect.Client[v1.ForceReconcileRequest, v1.ForceReconcileResponse]
-}
-
-// GetDirectory calls holdfast.v1.NamespaceService.GetDirectory.
-func (c *namespaceServiceClient) GetDirectory(ctx context.Context, req *v1.GetDirectoryRequest) (*v1.GetDirectoryResponse, error) {
-	response, err := c.getDirectory.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// MoveNamespace calls holdfast.v1.NamespaceService.MoveNamespace.
-func (c *namespaceServiceClient) MoveNamespace(ctx context.Context, req *v1.MoveNamespaceRequest) (*v1.MoveNamespaceResponse, error) {
-	response, err := c.moveNamespace.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// AbortMove calls holdfast.v1.NamespaceService.AbortMove.
-func (c *namespaceServiceClient) AbortMove(ctx context.Context, req *v1.AbortMoveRequest) (*v1.AbortMoveResponse, error) {
-	response, err := c.abortMove.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ForgetCluster calls holdfast.v1.NamespaceService.ForgetCluster.
-func (c *namespaceServiceClient) ForgetCluster(ctx context.Context, req *v1.ForgetClusterRequest) (*v1.ForgetClusterResponse, error) {
-	response, err := c.forgetCluster.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ForceReconcile calls holdfast.v1.NamespaceService.ForceReconcile.
-func (c *namespaceServiceClient) ForceReconcile(ctx context.Context, req *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error) {
-	response, err := c.forceReconcile.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewNamespaceServiceClient constructs a client for the holdfast.v1.NamespaceService service.
+// Multiple service clients may share a single connect.Client.
+func NewNamespaceServiceClient(client *connect.Client) NamespaceServiceClient {
+	return &namespaceServiceClient{client: client}
 }
 
 // NamespaceServiceHandler is an implementation of the holdfast.v1.NamespaceService service.
@@ -184,80 +120,144 @@ type NamespaceServiceHandler interface {
 	ForceReconcile(context.Context, *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error)
 }
 
-// NewNamespaceServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewNamespaceServiceHandler(svc NamespaceServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	namespaceServiceMethods := v1.File_holdfast_v1_namespace_proto.Services().ByName("NamespaceService").Methods()
-	namespaceServiceGetDirectoryHandler := connect.NewUnaryHandlerSimple(
-		NamespaceServiceGetDirectoryProcedure,
-		svc.GetDirectory,
-		connect.WithSchema(namespaceServiceMethods.ByName("GetDirectory")),
-		connect.WithHandlerOptions(opts...),
+// RegisterNamespaceServiceHandler registers svc as the holdfast.v1.NamespaceService implementation
+// on server.
+func RegisterNamespaceServiceHandler(server *connect.Server, svc NamespaceServiceHandler) {
+	adapter := namespaceServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: namespaceServiceGetDirectorySpec(), Handler: adapter.getDirectory},
+		connect.Method{Spec: namespaceServiceMoveNamespaceSpec(), Handler: adapter.moveNamespace},
+		connect.Method{Spec: namespaceServiceAbortMoveSpec(), Handler: adapter.abortMove},
+		connect.Method{Spec: namespaceServiceForgetClusterSpec(), Handler: adapter.forgetCluster},
+		connect.Method{Spec: namespaceServiceForceReconcileSpec(), Handler: adapter.forceReconcile},
 	)
-	namespaceServiceMoveNamespaceHandler := connect.NewUnaryHandlerSimple(
-		NamespaceServiceMoveNamespaceProcedure,
-		svc.MoveNamespace,
-		connect.WithSchema(namespaceServiceMethods.ByName("MoveNamespace")),
-		connect.WithHandlerOptions(opts...),
-	)
-	namespaceServiceAbortMoveHandler := connect.NewUnaryHandlerSimple(
-		NamespaceServiceAbortMoveProcedure,
-		svc.AbortMove,
-		connect.WithSchema(namespaceServiceMethods.ByName("AbortMove")),
-		connect.WithHandlerOptions(opts...),
-	)
-	namespaceServiceForgetClusterHandler := connect.NewUnaryHandlerSimple(
-		NamespaceServiceForgetClusterProcedure,
-		svc.ForgetCluster,
-		connect.WithSchema(namespaceServiceMethods.ByName("ForgetCluster")),
-		connect.WithHandlerOptions(opts...),
-	)
-	namespaceServiceForceReconcileHandler := connect.NewUnaryHandlerSimple(
-		NamespaceServiceForceReconcileProcedure,
-		svc.ForceReconcile,
-		connect.WithSchema(namespaceServiceMethods.ByName("ForceReconcile")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.NamespaceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case NamespaceServiceGetDirectoryProcedure:
-			namespaceServiceGetDirectoryHandler.ServeHTTP(w, r)
-		case NamespaceServiceMoveNamespaceProcedure:
-			namespaceServiceMoveNamespaceHandler.ServeHTTP(w, r)
-		case NamespaceServiceAbortMoveProcedure:
-			namespaceServiceAbortMoveHandler.ServeHTTP(w, r)
-		case NamespaceServiceForgetClusterProcedure:
-			namespaceServiceForgetClusterHandler.ServeHTTP(w, r)
-		case NamespaceServiceForceReconcileProcedure:
-			namespaceServiceForceReconcileHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedNamespaceServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedNamespaceServiceHandler struct{}
 
 func (UnimplementedNamespaceServiceHandler) GetDirectory(context.Context, *v1.GetDirectoryRequest) (*v1.GetDirectoryResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.NamespaceService.GetDirectory is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.NamespaceService.GetDirectory is not implemented")
 }
 
 func (UnimplementedNamespaceServiceHandler) MoveNamespace(context.Context, *v1.MoveNamespaceRequest) (*v1.MoveNamespaceResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.NamespaceService.MoveNamespace is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.NamespaceService.MoveNamespace is not implemented")
 }
 
 func (UnimplementedNamespaceServiceHandler) AbortMove(context.Context, *v1.AbortMoveRequest) (*v1.AbortMoveResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.NamespaceService.AbortMove is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.NamespaceService.AbortMove is not implemented")
 }
 
 func (UnimplementedNamespaceServiceHandler) ForgetCluster(context.Context, *v1.ForgetClusterRequest) (*v1.ForgetClusterResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.NamespaceService.ForgetCluster is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.NamespaceService.ForgetCluster is not implemented")
 }
 
 func (UnimplementedNamespaceServiceHandler) ForceReconcile(context.Context, *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.NamespaceService.ForceReconcile is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.NamespaceService.ForceReconcile is not implemented")
+}
+
+type namespaceServiceClient struct {
+	client *connect.Client
+}
+
+func (c *namespaceServiceClient) GetDirectory(ctx context.Context, req *v1.GetDirectoryRequest) (*v1.GetDirectoryResponse, error) {
+	var res v1.GetDirectoryResponse
+	if err := c.client.CallUnary(ctx, namespaceServiceGetDirectorySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *namespaceServiceClient) MoveNamespace(ctx context.Context, req *v1.MoveNamespaceRequest) (*v1.MoveNamespaceResponse, error) {
+	var res v1.MoveNamespaceResponse
+	if err := c.client.CallUnary(ctx, namespaceServiceMoveNamespaceSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *namespaceServiceClient) AbortMove(ctx context.Context, req *v1.AbortMoveRequest) (*v1.AbortMoveResponse, error) {
+	var res v1.AbortMoveResponse
+	if err := c.client.CallUnary(ctx, namespaceServiceAbortMoveSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *namespaceServiceClient) ForgetCluster(ctx context.Context, req *v1.ForgetClusterRequest) (*v1.ForgetClusterResponse, error) {
+	var res v1.ForgetClusterResponse
+	if err := c.client.CallUnary(ctx, namespaceServiceForgetClusterSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *namespaceServiceClient) ForceReconcile(ctx context.Context, req *v1.ForceReconcileRequest) (*v1.ForceReconcileResponse, error) {
+	var res v1.ForceReconcileResponse
+	if err := c.client.CallUnary(ctx, namespaceServiceForceReconcileSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type namespaceServiceHandler struct{ svc NamespaceServiceHandler }
+
+func (h namespaceServiceHandler) getDirectory(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetDirectoryRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetDirectory(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h namespaceServiceHandler) moveNamespace(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.MoveNamespaceRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.MoveNamespace(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h namespaceServiceHandler) abortMove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AbortMoveRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.AbortMove(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h namespaceServiceHandler) forgetCluster(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForgetClusterRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ForgetCluster(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h namespaceServiceHandler) forceReconcile(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForceReconcileRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ForceReconcile(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -5,48 +5,76 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// SessionServiceName is the fully-qualified name of the SessionService service.
 	SessionServiceName = "holdfast.v1.SessionService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SessionServiceOpenSessionProcedure is the fully-qualified name of the SessionService's
-	// OpenSession RPC.
+	// SessionServiceOpenSessionProcedure is the procedure name of the SessionService's OpenSession RPC.
 	SessionServiceOpenSessionProcedure = "/holdfast.v1.SessionService/OpenSession"
-	// SessionServiceRenewSessionProcedure is the fully-qualified name of the SessionService's
-	// RenewSession RPC.
+	// SessionServiceRenewSessionProcedure is the procedure name of the SessionService's RenewSession
+	// RPC.
 	SessionServiceRenewSessionProcedure = "/holdfast.v1.SessionService/RenewSession"
-	// SessionServiceCloseSessionProcedure is the fully-qualified name of the SessionService's
-	// CloseSession RPC.
+	// SessionServiceCloseSessionProcedure is the procedure name of the SessionService's CloseSession
+	// RPC.
 	SessionServiceCloseSessionProcedure = "/holdfast.v1.SessionService/CloseSession"
-	// SessionServiceListSessionsProcedure is the fully-qualified name of the SessionService's
-	// ListSessions RPC.
+	// SessionServiceListSessionsProcedure is the procedure name of the SessionService's ListSessions
+	// RPC.
 	SessionServiceListSessionsProcedure = "/holdfast.v1.SessionService/ListSessions"
-	// SessionServiceEventsProcedure is the fully-qualified name of the SessionService's Events RPC.
+	// SessionServiceEventsProcedure is the procedure name of the SessionService's Events RPC.
 	SessionServiceEventsProcedure = "/holdfast.v1.SessionService/Events"
+)
+
+var (
+	sessionServiceOpenSessionSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods().ByName("OpenSession"),
+			Procedure:  SessionServiceOpenSessionProcedure,
+		}
+	})
+	sessionServiceRenewSessionSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods().ByName("RenewSession"),
+			Procedure:  SessionServiceRenewSessionProcedure,
+		}
+	})
+	sessionServiceCloseSessionSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods().ByName("CloseSession"),
+			Procedure:  SessionServiceCloseSessionProcedure,
+		}
+	})
+	sessionServiceListSessionsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods().ByName("ListSessions"),
+			Procedure:  SessionServiceListSessionsProcedure,
+		}
+	})
+	sessionServiceEventsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeServer,
+			Schema:     v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods().ByName("Events"),
+			Procedure:  SessionServiceEventsProcedure,
+		}
+	})
 )
 
 // SessionServiceClient is a client for the holdfast.v1.SessionService service.
@@ -73,101 +101,33 @@ type SessionServiceClient interface {
 	// The stream fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive, with
 	// COMPACTED if events after the cursor are no longer available, and with NO_QUORUM if the node
 	// has had no leader for 2 s.
-	Events(context.Context, *v1.EventsRequest) (*connect.ServerStreamForClient[v1.EventsResponse], error)
+	Events(context.Context, *v1.EventsRequest) (SessionServiceEventsClientStream, error)
 }
 
-// NewSessionServiceClient constructs a client for the holdfast.v1.SessionService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewSessionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) SessionServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	sessionServiceMethods := v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods()
-	return &sessionServiceClient{
-		openSession: connect.NewClient[v1.OpenSessionRequest, v1.OpenSessionResponse](
-			httpClient,
-			baseURL+SessionServiceOpenSessionProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("OpenSession")),
-			connect.WithClientOptions(opts...),
-		),
-		renewSession: connect.NewClient[v1.RenewSessionRequest, v1.RenewSessionResponse](
-			httpClient,
-			baseURL+SessionServiceRenewSessionProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("RenewSession")),
-			connect.WithClientOptions(opts...),
-		),
-		closeSession: connect.NewClient[v1.CloseSessionRequest, v1.CloseSessionResponse](
-			httpClient,
-			baseURL+SessionServiceCloseSessionProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("CloseSession")),
-			connect.WithClientOptions(opts...),
-		),
-		listSessions: connect.NewClient[v1.ListSessionsRequest, v1.ListSessionsResponse](
-			httpClient,
-			baseURL+SessionServiceListSessionsProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("ListSessions")),
-			connect.WithClientOptions(opts...),
-		),
-		events: connect.NewClient[v1.EventsRequest, v1.EventsResponse](
-			httpClient,
-			baseURL+SessionServiceEventsProcedure,
-			connect.WithSchema(sessionServiceMethods.ByName("Events")),
-			connect.WithClientOptions(opts...),
-		),
+// NewSessionServiceClient constructs a client for the holdfast.v1.SessionService service. Multiple
+// service clients may share a single connect.Client.
+func NewSessionServiceClient(client *connect.Client) SessionServiceClient {
+	return &sessionServiceClient{client: client}
+}
+
+// SessionServiceEventsClientStream is the client stream for the SessionService's Events RPC.
+type SessionServiceEventsClientStream struct {
+	stream connect.ClientStream
+}
+
+// Receive returns the next response message from the server.
+func (s SessionServiceEventsClientStream) Receive() (*v1.EventsResponse, error) {
+	var res v1.EventsResponse
+	if err := s.stream.Receive(&res); err != nil {
+		return nil, err
 	}
+	return &res, nil
 }
 
-// sessionServiceClient implements SessionServiceClient.
-type sessionServiceClient struct {
-	openSession  *connect.Client[v1.OpenSessionRequest, v1.OpenSessionResponse]
-	renewSession *connect.Client[v1.RenewSessionRequest, v1.RenewSessionResponse]
-	closeSession *connect.Client[v1.CloseSessionRequest, v1.CloseSessionResponse]
-	listSessions *connect.Client[v1.ListSessionsRequest, v1.ListSessionsResponse]
-	events       *connect.Client[v1.EventsRequest, v1.EventsResponse]
-}
-
-// OpenSession calls holdfast.v1.SessionService.OpenSession.
-func (c *sessionServiceClient) OpenSession(ctx context.Context, req *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
-	response, err := c.openSession.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// RenewSession calls holdfast.v1.SessionService.RenewSession.
-func (c *sessionServiceClient) RenewSession(ctx context.Context, req *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error) {
-	response, err := c.renewSession.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CloseSession calls holdfast.v1.SessionService.CloseSession.
-func (c *sessionServiceClient) CloseSession(ctx context.Context, req *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error) {
-	response, err := c.closeSession.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListSessions calls holdfast.v1.SessionService.ListSessions.
-func (c *sessionServiceClient) ListSessions(ctx context.Context, req *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
-	response, err := c.listSessions.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Events calls holdfast.v1.SessionService.Events.
-func (c *sessionServiceClient) Events(ctx context.Context, req *v1.EventsRequest) (*connect.ServerStreamForClient[v1.EventsResponse], error) {
-	return c.events.CallServerStream(ctx, connect.NewRequest(req))
+// Close releases the stream's resources. It is idempotent and is typically deferred to clean up a
+// stream abandoned before io.EOF.
+func (s SessionServiceEventsClientStream) Close() error {
+	return s.stream.Close()
 }
 
 // SessionServiceHandler is an implementation of the holdfast.v1.SessionService service.
@@ -194,83 +154,158 @@ type SessionServiceHandler interface {
 	// The stream fails with SESSION_EXPIRED or SESSION_NOT_FOUND if the session is not alive, with
 	// COMPACTED if events after the cursor are no longer available, and with NO_QUORUM if the node
 	// has had no leader for 2 s.
-	Events(context.Context, *v1.EventsRequest, *connect.ServerStream[v1.EventsResponse]) error
+	Events(context.Context, *v1.EventsRequest, SessionServiceEventsServerStream) error
 }
 
-// NewSessionServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewSessionServiceHandler(svc SessionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	sessionServiceMethods := v1.File_holdfast_v1_session_proto.Services().ByName("SessionService").Methods()
-	sessionServiceOpenSessionHandler := connect.NewUnaryHandlerSimple(
-		SessionServiceOpenSessionProcedure,
-		svc.OpenSession,
-		connect.WithSchema(sessionServiceMethods.ByName("OpenSession")),
-		connect.WithHandlerOptions(opts...),
+// RegisterSessionServiceHandler registers svc as the holdfast.v1.SessionService implementation on
+// server.
+func RegisterSessionServiceHandler(server *connect.Server, svc SessionServiceHandler) {
+	adapter := sessionServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: sessionServiceOpenSessionSpec(), Handler: adapter.openSession},
+		connect.Method{Spec: sessionServiceRenewSessionSpec(), Handler: adapter.renewSession},
+		connect.Method{Spec: sessionServiceCloseSessionSpec(), Handler: adapter.closeSession},
+		connect.Method{Spec: sessionServiceListSessionsSpec(), Handler: adapter.listSessions},
+		connect.Method{Spec: sessionServiceEventsSpec(), Handler: adapter.events},
 	)
-	sessionServiceRenewSessionHandler := connect.NewUnaryHandlerSimple(
-		SessionServiceRenewSessionProcedure,
-		svc.RenewSession,
-		connect.WithSchema(sessionServiceMethods.ByName("RenewSession")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sessionServiceCloseSessionHandler := connect.NewUnaryHandlerSimple(
-		SessionServiceCloseSessionProcedure,
-		svc.CloseSession,
-		connect.WithSchema(sessionServiceMethods.ByName("CloseSession")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sessionServiceListSessionsHandler := connect.NewUnaryHandlerSimple(
-		SessionServiceListSessionsProcedure,
-		svc.ListSessions,
-		connect.WithSchema(sessionServiceMethods.ByName("ListSessions")),
-		connect.WithHandlerOptions(opts...),
-	)
-	sessionServiceEventsHandler := connect.NewServerStreamHandlerSimple(
-		SessionServiceEventsProcedure,
-		svc.Events,
-		connect.WithSchema(sessionServiceMethods.ByName("Events")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.SessionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case SessionServiceOpenSessionProcedure:
-			sessionServiceOpenSessionHandler.ServeHTTP(w, r)
-		case SessionServiceRenewSessionProcedure:
-			sessionServiceRenewSessionHandler.ServeHTTP(w, r)
-		case SessionServiceCloseSessionProcedure:
-			sessionServiceCloseSessionHandler.ServeHTTP(w, r)
-		case SessionServiceListSessionsProcedure:
-			sessionServiceListSessionsHandler.ServeHTTP(w, r)
-		case SessionServiceEventsProcedure:
-			sessionServiceEventsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
+}
+
+// SessionServiceEventsServerStream is the server stream for the SessionService's Events RPC.
+type SessionServiceEventsServerStream struct {
+	stream connect.ServerStream
+}
+
+// SendHeaders flushes the response headers without a message. The first Send does this implicitly.
+func (s SessionServiceEventsServerStream) SendHeaders() error {
+	return s.stream.SendHeaders()
+}
+
+// Send sends a response message to the client.
+func (s SessionServiceEventsServerStream) Send(res *v1.EventsResponse) error {
+	return s.stream.Send(res)
 }
 
 // UnimplementedSessionServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSessionServiceHandler struct{}
 
 func (UnimplementedSessionServiceHandler) OpenSession(context.Context, *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SessionService.OpenSession is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.SessionService.OpenSession is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) RenewSession(context.Context, *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SessionService.RenewSession is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.SessionService.RenewSession is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) CloseSession(context.Context, *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SessionService.CloseSession is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.SessionService.CloseSession is not implemented")
 }
 
 func (UnimplementedSessionServiceHandler) ListSessions(context.Context, *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SessionService.ListSessions is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.SessionService.ListSessions is not implemented")
 }
 
-func (UnimplementedSessionServiceHandler) Events(context.Context, *v1.EventsRequest, *connect.ServerStream[v1.EventsResponse]) error {
-	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SessionService.Events is not implemented"))
+func (UnimplementedSessionServiceHandler) Events(context.Context, *v1.EventsRequest, SessionServiceEventsServerStream) error {
+	return connect.NewError(connect.CodeUnimplemented, "holdfast.v1.SessionService.Events is not implemented")
+}
+
+type sessionServiceClient struct {
+	client *connect.Client
+}
+
+func (c *sessionServiceClient) OpenSession(ctx context.Context, req *v1.OpenSessionRequest) (*v1.OpenSessionResponse, error) {
+	var res v1.OpenSessionResponse
+	if err := c.client.CallUnary(ctx, sessionServiceOpenSessionSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) RenewSession(ctx context.Context, req *v1.RenewSessionRequest) (*v1.RenewSessionResponse, error) {
+	var res v1.RenewSessionResponse
+	if err := c.client.CallUnary(ctx, sessionServiceRenewSessionSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) CloseSession(ctx context.Context, req *v1.CloseSessionRequest) (*v1.CloseSessionResponse, error) {
+	var res v1.CloseSessionResponse
+	if err := c.client.CallUnary(ctx, sessionServiceCloseSessionSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) ListSessions(ctx context.Context, req *v1.ListSessionsRequest) (*v1.ListSessionsResponse, error) {
+	var res v1.ListSessionsResponse
+	if err := c.client.CallUnary(ctx, sessionServiceListSessionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *sessionServiceClient) Events(ctx context.Context, req *v1.EventsRequest) (SessionServiceEventsClientStream, error) {
+	stream, err := c.client.CallServerStream(ctx, sessionServiceEventsSpec(), req)
+	if err != nil {
+		return SessionServiceEventsClientStream{}, err
+	}
+	return SessionServiceEventsClientStream{stream: stream}, nil
+}
+
+type sessionServiceHandler struct{ svc SessionServiceHandler }
+
+func (h sessionServiceHandler) openSession(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.OpenSessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.OpenSession(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) renewSession(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RenewSessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.RenewSession(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) closeSession(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CloseSessionRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CloseSession(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) listSessions(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListSessionsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListSessions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h sessionServiceHandler) events(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EventsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	return h.svc.Events(ctx, &req, SessionServiceEventsServerStream{stream: stream})
 }

@@ -5,39 +5,47 @@
 package holdfastv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// StatsServiceName is the fully-qualified name of the StatsService service.
 	StatsServiceName = "holdfast.v1.StatsService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// StatsServiceGetStatsProcedure is the fully-qualified name of the StatsService's GetStats RPC.
+	// StatsServiceGetStatsProcedure is the procedure name of the StatsService's GetStats RPC.
 	StatsServiceGetStatsProcedure = "/holdfast.v1.StatsService/GetStats"
-	// StatsServiceListInversionsProcedure is the fully-qualified name of the StatsService's
-	// ListInversions RPC.
+	// StatsServiceListInversionsProcedure is the procedure name of the StatsService's ListInversions
+	// RPC.
 	StatsServiceListInversionsProcedure = "/holdfast.v1.StatsService/ListInversions"
+)
+
+var (
+	statsServiceGetStatsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_stats_proto.Services().ByName("StatsService").Methods().ByName("GetStats"),
+			Procedure:  StatsServiceGetStatsProcedure,
+		}
+	})
+	statsServiceListInversionsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_v1_stats_proto.Services().ByName("StatsService").Methods().ByName("ListInversions"),
+			Procedure:  StatsServiceListInversionsProcedure,
+		}
+	})
 )
 
 // StatsServiceClient is a client for the holdfast.v1.StatsService service.
@@ -53,54 +61,10 @@ type StatsServiceClient interface {
 	ListInversions(context.Context, *v1.ListInversionsRequest) (*v1.ListInversionsResponse, error)
 }
 
-// NewStatsServiceClient constructs a client for the holdfast.v1.StatsService service. By default,
-// it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses, and
-// sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the connect.WithGRPC()
-// or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewStatsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) StatsServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	statsServiceMethods := v1.File_holdfast_v1_stats_proto.Services().ByName("StatsService").Methods()
-	return &statsServiceClient{
-		getStats: connect.NewClient[v1.GetStatsRequest, v1.GetStatsResponse](
-			httpClient,
-			baseURL+StatsServiceGetStatsProcedure,
-			connect.WithSchema(statsServiceMethods.ByName("GetStats")),
-			connect.WithClientOptions(opts...),
-		),
-		listInversions: connect.NewClient[v1.ListInversionsRequest, v1.ListInversionsResponse](
-			httpClient,
-			baseURL+StatsServiceListInversionsProcedure,
-			connect.WithSchema(statsServiceMethods.ByName("ListInversions")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// statsServiceClient implements StatsServiceClient.
-type statsServiceClient struct {
-	getStats       *connect.Client[v1.GetStatsRequest, v1.GetStatsResponse]
-	listInversions *connect.Client[v1.ListInversionsRequest, v1.ListInversionsResponse]
-}
-
-// GetStats calls holdfast.v1.StatsService.GetStats.
-func (c *statsServiceClient) GetStats(ctx context.Context, req *v1.GetStatsRequest) (*v1.GetStatsResponse, error) {
-	response, err := c.getStats.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ListInversions calls holdfast.v1.StatsService.ListInversions.
-func (c *statsServiceClient) ListInversions(ctx context.Context, req *v1.ListInversionsRequest) (*v1.ListInversionsResponse, error) {
-	response, err := c.listInversions.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewStatsServiceClient constructs a client for the holdfast.v1.StatsService service. Multiple
+// service clients may share a single connect.Client.
+func NewStatsServiceClient(client *connect.Client) StatsServiceClient {
+	return &statsServiceClient{client: client}
 }
 
 // StatsServiceHandler is an implementation of the holdfast.v1.StatsService service.
@@ -116,44 +80,69 @@ type StatsServiceHandler interface {
 	ListInversions(context.Context, *v1.ListInversionsRequest) (*v1.ListInversionsResponse, error)
 }
 
-// NewStatsServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewStatsServiceHandler(svc StatsServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	statsServiceMethods := v1.File_holdfast_v1_stats_proto.Services().ByName("StatsService").Methods()
-	statsServiceGetStatsHandler := connect.NewUnaryHandlerSimple(
-		StatsServiceGetStatsProcedure,
-		svc.GetStats,
-		connect.WithSchema(statsServiceMethods.ByName("GetStats")),
-		connect.WithHandlerOptions(opts...),
+// RegisterStatsServiceHandler registers svc as the holdfast.v1.StatsService implementation on
+// server.
+func RegisterStatsServiceHandler(server *connect.Server, svc StatsServiceHandler) {
+	adapter := statsServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: statsServiceGetStatsSpec(), Handler: adapter.getStats},
+		connect.Method{Spec: statsServiceListInversionsSpec(), Handler: adapter.listInversions},
 	)
-	statsServiceListInversionsHandler := connect.NewUnaryHandlerSimple(
-		StatsServiceListInversionsProcedure,
-		svc.ListInversions,
-		connect.WithSchema(statsServiceMethods.ByName("ListInversions")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.v1.StatsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case StatsServiceGetStatsProcedure:
-			statsServiceGetStatsHandler.ServeHTTP(w, r)
-		case StatsServiceListInversionsProcedure:
-			statsServiceListInversionsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedStatsServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedStatsServiceHandler struct{}
 
 func (UnimplementedStatsServiceHandler) GetStats(context.Context, *v1.GetStatsRequest) (*v1.GetStatsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.StatsService.GetStats is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.StatsService.GetStats is not implemented")
 }
 
 func (UnimplementedStatsServiceHandler) ListInversions(context.Context, *v1.ListInversionsRequest) (*v1.ListInversionsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.StatsService.ListInversions is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.v1.StatsService.ListInversions is not implemented")
+}
+
+type statsServiceClient struct {
+	client *connect.Client
+}
+
+func (c *statsServiceClient) GetStats(ctx context.Context, req *v1.GetStatsRequest) (*v1.GetStatsResponse, error) {
+	var res v1.GetStatsResponse
+	if err := c.client.CallUnary(ctx, statsServiceGetStatsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *statsServiceClient) ListInversions(ctx context.Context, req *v1.ListInversionsRequest) (*v1.ListInversionsResponse, error) {
+	var res v1.ListInversionsResponse
+	if err := c.client.CallUnary(ctx, statsServiceListInversionsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type statsServiceHandler struct{ svc StatsServiceHandler }
+
+func (h statsServiceHandler) getStats(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.GetStatsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.GetStats(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h statsServiceHandler) listInversions(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListInversionsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListInversions(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -7,20 +7,11 @@
 package directoryv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/directory/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// DirectoryServiceName is the fully-qualified name of the DirectoryService service.
@@ -29,27 +20,56 @@ const (
 	LeaderServiceName = "holdfast.directory.v1.LeaderService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// DirectoryServiceIdentifyProcedure is the fully-qualified name of the DirectoryService's Identify
-	// RPC.
+	// DirectoryServiceIdentifyProcedure is the procedure name of the DirectoryService's Identify RPC.
 	DirectoryServiceIdentifyProcedure = "/holdfast.directory.v1.DirectoryService/Identify"
-	// DirectoryServiceCheckMembershipProcedure is the fully-qualified name of the DirectoryService's
+	// DirectoryServiceCheckMembershipProcedure is the procedure name of the DirectoryService's
 	// CheckMembership RPC.
 	DirectoryServiceCheckMembershipProcedure = "/holdfast.directory.v1.DirectoryService/CheckMembership"
-	// DirectoryServiceInspectProcedure is the fully-qualified name of the DirectoryService's Inspect
-	// RPC.
+	// DirectoryServiceInspectProcedure is the procedure name of the DirectoryService's Inspect RPC.
 	DirectoryServiceInspectProcedure = "/holdfast.directory.v1.DirectoryService/Inspect"
-	// DirectoryServiceApplyProcedure is the fully-qualified name of the DirectoryService's Apply RPC.
+	// DirectoryServiceApplyProcedure is the procedure name of the DirectoryService's Apply RPC.
 	DirectoryServiceApplyProcedure = "/holdfast.directory.v1.DirectoryService/Apply"
-	// LeaderServiceForwardProcedure is the fully-qualified name of the LeaderService's Forward RPC.
+	// LeaderServiceForwardProcedure is the procedure name of the LeaderService's Forward RPC.
 	LeaderServiceForwardProcedure = "/holdfast.directory.v1.LeaderService/Forward"
+)
+
+var (
+	directoryServiceIdentifySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_directory_v1_directory_proto.Services().ByName("DirectoryService").Methods().ByName("Identify"),
+			Procedure:  DirectoryServiceIdentifyProcedure,
+		}
+	})
+	directoryServiceCheckMembershipSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_directory_v1_directory_proto.Services().ByName("DirectoryService").Methods().ByName("CheckMembership"),
+			Procedure:  DirectoryServiceCheckMembershipProcedure,
+		}
+	})
+	directoryServiceInspectSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_directory_v1_directory_proto.Services().ByName("DirectoryService").Methods().ByName("Inspect"),
+			Procedure:  DirectoryServiceInspectProcedure,
+		}
+	})
+	directoryServiceApplySpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_directory_v1_directory_proto.Services().ByName("DirectoryService").Methods().ByName("Apply"),
+			Procedure:  DirectoryServiceApplyProcedure,
+		}
+	})
 )
 
 // DirectoryServiceClient is a client for the holdfast.directory.v1.DirectoryService service.
@@ -67,85 +87,9 @@ type DirectoryServiceClient interface {
 }
 
 // NewDirectoryServiceClient constructs a client for the holdfast.directory.v1.DirectoryService
-// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
-// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
-// the connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewDirectoryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) DirectoryServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	directoryServiceMethods := v1.File_holdfast_directory_v1_directory_proto.Services().ByName("DirectoryService").Methods()
-	return &directoryServiceClient{
-		identify: connect.NewClient[v1.IdentifyRequest, v1.IdentifyResponse](
-			httpClient,
-			baseURL+DirectoryServiceIdentifyProcedure,
-			connect.WithSchema(directoryServiceMethods.ByName("Identify")),
-			connect.WithClientOptions(opts...),
-		),
-		checkMembership: connect.NewClient[v1.CheckMembershipRequest, v1.CheckMembershipResponse](
-			httpClient,
-			baseURL+DirectoryServiceCheckMembershipProcedure,
-			connect.WithSchema(directoryServiceMethods.ByName("CheckMembership")),
-			connect.WithClientOptions(opts...),
-		),
-		inspect: connect.NewClient[v1.InspectRequest, v1.InspectResponse](
-			httpClient,
-			baseURL+DirectoryServiceInspectProcedure,
-			connect.WithSchema(directoryServiceMethods.ByName("Inspect")),
-			connect.WithClientOptions(opts...),
-		),
-		apply: connect.NewClient[v1.ApplyRequest, v1.ApplyResponse](
-			httpClient,
-			baseURL+DirectoryServiceApplyProcedure,
-			connect.WithSchema(directoryServiceMethods.ByName("Apply")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// directoryServiceClient implements DirectoryServiceClient.
-type directoryServiceClient struct {
-	identify        *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
-	checkMembership *connect.Client[v1.CheckMembershipRequest, v1.CheckMembershipResponse]
-	inspect         *connect.Client[v1.InspectRequest, v1.InspectResponse]
-	apply           *connect.Client[v1.ApplyRequest, v1.ApplyResponse]
-}
-
-// Identify calls holdfast.directory.v1.DirectoryService.Identify.
-func (c *directoryServiceClient) Identify(ctx context.Context, req *v1.IdentifyRequest) (*v1.IdentifyResponse, error) {
-	response, err := c.identify.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// CheckMembership calls holdfast.directory.v1.DirectoryService.CheckMembership.
-func (c *directoryServiceClient) CheckMembership(ctx context.Context, req *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error) {
-	response, err := c.checkMembership.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Inspect calls holdfast.directory.v1.DirectoryService.Inspect.
-func (c *directoryServiceClient) Inspect(ctx context.Context, req *v1.InspectRequest) (*v1.InspectResponse, error) {
-	response, err := c.inspect.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Apply calls holdfast.directory.v1.DirectoryService.Apply.
-func (c *directoryServiceClient) Apply(ctx context.Context, req *v1.ApplyRequest) (*v1.ApplyResponse, error) {
-	response, err := c.apply.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// service. Multiple service clients may share a single connect.Client.
+func NewDirectoryServiceClient(client *connect.Client) DirectoryServiceClient {
+	return &directoryServiceClient{client: client}
 }
 
 // DirectoryServiceHandler is an implementation of the holdfast.directory.v1.DirectoryService
@@ -163,71 +107,132 @@ type DirectoryServiceHandler interface {
 	Apply(context.Context, *v1.ApplyRequest) (*v1.ApplyResponse, error)
 }
 
-// NewDirectoryServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewDirectoryServiceHandler(svc DirectoryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	directoryServiceMethods := v1.File_holdfast_directory_v1_directory_proto.Services().ByName("DirectoryService").Methods()
-	directoryServiceIdentifyHandler := connect.NewUnaryHandlerSimple(
-		DirectoryServiceIdentifyProcedure,
-		svc.Identify,
-		connect.WithSchema(directoryServiceMethods.ByName("Identify")),
-		connect.WithHandlerOptions(opts...),
+// RegisterDirectoryServiceHandler registers svc as the holdfast.directory.v1.DirectoryService
+// implementation on server.
+func RegisterDirectoryServiceHandler(server *connect.Server, svc DirectoryServiceHandler) {
+	adapter := directoryServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: directoryServiceIdentifySpec(), Handler: adapter.identify},
+		connect.Method{Spec: directoryServiceCheckMembershipSpec(), Handler: adapter.checkMembership},
+		connect.Method{Spec: directoryServiceInspectSpec(), Handler: adapter.inspect},
+		connect.Method{Spec: directoryServiceApplySpec(), Handler: adapter.apply},
 	)
-	directoryServiceCheckMembershipHandler := connect.NewUnaryHandlerSimple(
-		DirectoryServiceCheckMembershipProcedure,
-		svc.CheckMembership,
-		connect.WithSchema(directoryServiceMethods.ByName("CheckMembership")),
-		connect.WithHandlerOptions(opts...),
-	)
-	directoryServiceInspectHandler := connect.NewUnaryHandlerSimple(
-		DirectoryServiceInspectProcedure,
-		svc.Inspect,
-		connect.WithSchema(directoryServiceMethods.ByName("Inspect")),
-		connect.WithHandlerOptions(opts...),
-	)
-	directoryServiceApplyHandler := connect.NewUnaryHandlerSimple(
-		DirectoryServiceApplyProcedure,
-		svc.Apply,
-		connect.WithSchema(directoryServiceMethods.ByName("Apply")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.directory.v1.DirectoryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case DirectoryServiceIdentifyProcedure:
-			directoryServiceIdentifyHandler.ServeHTTP(w, r)
-		case DirectoryServiceCheckMembershipProcedure:
-			directoryServiceCheckMembershipHandler.ServeHTTP(w, r)
-		case DirectoryServiceInspectProcedure:
-			directoryServiceInspectHandler.ServeHTTP(w, r)
-		case DirectoryServiceApplyProcedure:
-			directoryServiceApplyHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedDirectoryServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedDirectoryServiceHandler struct{}
 
 func (UnimplementedDirectoryServiceHandler) Identify(context.Context, *v1.IdentifyRequest) (*v1.IdentifyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.DirectoryService.Identify is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.directory.v1.DirectoryService.Identify is not implemented")
 }
 
 func (UnimplementedDirectoryServiceHandler) CheckMembership(context.Context, *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.DirectoryService.CheckMembership is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.directory.v1.DirectoryService.CheckMembership is not implemented")
 }
 
 func (UnimplementedDirectoryServiceHandler) Inspect(context.Context, *v1.InspectRequest) (*v1.InspectResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.DirectoryService.Inspect is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.directory.v1.DirectoryService.Inspect is not implemented")
 }
 
 func (UnimplementedDirectoryServiceHandler) Apply(context.Context, *v1.ApplyRequest) (*v1.ApplyResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.DirectoryService.Apply is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.directory.v1.DirectoryService.Apply is not implemented")
 }
+
+type directoryServiceClient struct {
+	client *connect.Client
+}
+
+func (c *directoryServiceClient) Identify(ctx context.Context, req *v1.IdentifyRequest) (*v1.IdentifyResponse, error) {
+	var res v1.IdentifyResponse
+	if err := c.client.CallUnary(ctx, directoryServiceIdentifySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *directoryServiceClient) CheckMembership(ctx context.Context, req *v1.CheckMembershipRequest) (*v1.CheckMembershipResponse, error) {
+	var res v1.CheckMembershipResponse
+	if err := c.client.CallUnary(ctx, directoryServiceCheckMembershipSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *directoryServiceClient) Inspect(ctx context.Context, req *v1.InspectRequest) (*v1.InspectResponse, error) {
+	var res v1.InspectResponse
+	if err := c.client.CallUnary(ctx, directoryServiceInspectSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *directoryServiceClient) Apply(ctx context.Context, req *v1.ApplyRequest) (*v1.ApplyResponse, error) {
+	var res v1.ApplyResponse
+	if err := c.client.CallUnary(ctx, directoryServiceApplySpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type directoryServiceHandler struct{ svc DirectoryServiceHandler }
+
+func (h directoryServiceHandler) identify(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.IdentifyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Identify(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h directoryServiceHandler) checkMembership(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckMembershipRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CheckMembership(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h directoryServiceHandler) inspect(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.InspectRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Inspect(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h directoryServiceHandler) apply(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ApplyRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Apply(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	leaderServiceForwardSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_directory_v1_directory_proto.Services().ByName("LeaderService").Methods().ByName("Forward"),
+			Procedure:  LeaderServiceForwardProcedure,
+		}
+	})
+)
 
 // LeaderServiceClient is a client for the holdfast.directory.v1.LeaderService service.
 type LeaderServiceClient interface {
@@ -236,37 +241,9 @@ type LeaderServiceClient interface {
 }
 
 // NewLeaderServiceClient constructs a client for the holdfast.directory.v1.LeaderService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewLeaderServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LeaderServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	leaderServiceMethods := v1.File_holdfast_directory_v1_directory_proto.Services().ByName("LeaderService").Methods()
-	return &leaderServiceClient{
-		forward: connect.NewClient[v1.ForwardRequest, v1.ForwardResponse](
-			httpClient,
-			baseURL+LeaderServiceForwardProcedure,
-			connect.WithSchema(leaderServiceMethods.ByName("Forward")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// leaderServiceClient implements LeaderServiceClient.
-type leaderServiceClient struct {
-	forward *connect.Client[v1.ForwardRequest, v1.ForwardResponse]
-}
-
-// Forward calls holdfast.directory.v1.LeaderService.Forward.
-func (c *leaderServiceClient) Forward(ctx context.Context, req *v1.ForwardRequest) (*v1.ForwardResponse, error) {
-	response, err := c.forward.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewLeaderServiceClient(client *connect.Client) LeaderServiceClient {
+	return &leaderServiceClient{client: client}
 }
 
 // LeaderServiceHandler is an implementation of the holdfast.directory.v1.LeaderService service.
@@ -275,32 +252,44 @@ type LeaderServiceHandler interface {
 	Forward(context.Context, *v1.ForwardRequest) (*v1.ForwardResponse, error)
 }
 
-// NewLeaderServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewLeaderServiceHandler(svc LeaderServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	leaderServiceMethods := v1.File_holdfast_directory_v1_directory_proto.Services().ByName("LeaderService").Methods()
-	leaderServiceForwardHandler := connect.NewUnaryHandlerSimple(
-		LeaderServiceForwardProcedure,
-		svc.Forward,
-		connect.WithSchema(leaderServiceMethods.ByName("Forward")),
-		connect.WithHandlerOptions(opts...),
+// RegisterLeaderServiceHandler registers svc as the holdfast.directory.v1.LeaderService
+// implementation on server.
+func RegisterLeaderServiceHandler(server *connect.Server, svc LeaderServiceHandler) {
+	adapter := leaderServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: leaderServiceForwardSpec(), Handler: adapter.forward},
 	)
-	return "/holdfast.directory.v1.LeaderService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case LeaderServiceForwardProcedure:
-			leaderServiceForwardHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedLeaderServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedLeaderServiceHandler struct{}
 
 func (UnimplementedLeaderServiceHandler) Forward(context.Context, *v1.ForwardRequest) (*v1.ForwardResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.directory.v1.LeaderService.Forward is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.directory.v1.LeaderService.Forward is not implemented")
+}
+
+type leaderServiceClient struct {
+	client *connect.Client
+}
+
+func (c *leaderServiceClient) Forward(ctx context.Context, req *v1.ForwardRequest) (*v1.ForwardResponse, error) {
+	var res v1.ForwardResponse
+	if err := c.client.CallUnary(ctx, leaderServiceForwardSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type leaderServiceHandler struct{ svc LeaderServiceHandler }
+
+func (h leaderServiceHandler) forward(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForwardRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Forward(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

@@ -6,56 +6,118 @@
 package peerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// PeerServiceName is the fully-qualified name of the PeerService service.
 	PeerServiceName = "holdfast.peer.v1.PeerService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PeerServiceDescribeProcedure is the fully-qualified name of the PeerService's Describe RPC.
+	// PeerServiceDescribeProcedure is the procedure name of the PeerService's Describe RPC.
 	PeerServiceDescribeProcedure = "/holdfast.peer.v1.PeerService/Describe"
-	// PeerServiceForwardProcedure is the fully-qualified name of the PeerService's Forward RPC.
+	// PeerServiceForwardProcedure is the procedure name of the PeerService's Forward RPC.
 	PeerServiceForwardProcedure = "/holdfast.peer.v1.PeerService/Forward"
-	// PeerServiceAwaitProcedure is the fully-qualified name of the PeerService's Await RPC.
+	// PeerServiceAwaitProcedure is the procedure name of the PeerService's Await RPC.
 	PeerServiceAwaitProcedure = "/holdfast.peer.v1.PeerService/Await"
-	// PeerServiceAdminProcedure is the fully-qualified name of the PeerService's Admin RPC.
+	// PeerServiceAdminProcedure is the procedure name of the PeerService's Admin RPC.
 	PeerServiceAdminProcedure = "/holdfast.peer.v1.PeerService/Admin"
-	// PeerServiceStateHashProcedure is the fully-qualified name of the PeerService's StateHash RPC.
+	// PeerServiceStateHashProcedure is the procedure name of the PeerService's StateHash RPC.
 	PeerServiceStateHashProcedure = "/holdfast.peer.v1.PeerService/StateHash"
-	// PeerServiceReadIndexProcedure is the fully-qualified name of the PeerService's ReadIndex RPC.
+	// PeerServiceReadIndexProcedure is the procedure name of the PeerService's ReadIndex RPC.
 	PeerServiceReadIndexProcedure = "/holdfast.peer.v1.PeerService/ReadIndex"
-	// PeerServiceRemovedProcedure is the fully-qualified name of the PeerService's Removed RPC.
+	// PeerServiceRemovedProcedure is the procedure name of the PeerService's Removed RPC.
 	PeerServiceRemovedProcedure = "/holdfast.peer.v1.PeerService/Removed"
-	// PeerServiceEncryptionKeysProcedure is the fully-qualified name of the PeerService's
-	// EncryptionKeys RPC.
+	// PeerServiceEncryptionKeysProcedure is the procedure name of the PeerService's EncryptionKeys RPC.
 	PeerServiceEncryptionKeysProcedure = "/holdfast.peer.v1.PeerService/EncryptionKeys"
-	// PeerServiceExamineProcedure is the fully-qualified name of the PeerService's Examine RPC.
+	// PeerServiceExamineProcedure is the procedure name of the PeerService's Examine RPC.
 	PeerServiceExamineProcedure = "/holdfast.peer.v1.PeerService/Examine"
-	// PeerServiceClearFindingsProcedure is the fully-qualified name of the PeerService's ClearFindings
-	// RPC.
+	// PeerServiceClearFindingsProcedure is the procedure name of the PeerService's ClearFindings RPC.
 	PeerServiceClearFindingsProcedure = "/holdfast.peer.v1.PeerService/ClearFindings"
+)
+
+var (
+	peerServiceDescribeSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Describe"),
+			Procedure:  PeerServiceDescribeProcedure,
+		}
+	})
+	peerServiceForwardSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Forward"),
+			Procedure:  PeerServiceForwardProcedure,
+		}
+	})
+	peerServiceAwaitSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Await"),
+			Procedure:  PeerServiceAwaitProcedure,
+		}
+	})
+	peerServiceAdminSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Admin"),
+			Procedure:  PeerServiceAdminProcedure,
+		}
+	})
+	peerServiceStateHashSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("StateHash"),
+			Procedure:  PeerServiceStateHashProcedure,
+		}
+	})
+	peerServiceReadIndexSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("ReadIndex"),
+			Procedure:  PeerServiceReadIndexProcedure,
+		}
+	})
+	peerServiceRemovedSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Removed"),
+			Procedure:  PeerServiceRemovedProcedure,
+		}
+	})
+	peerServiceEncryptionKeysSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("EncryptionKeys"),
+			Procedure:  PeerServiceEncryptionKeysProcedure,
+		}
+	})
+	peerServiceExamineSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("Examine"),
+			Procedure:  PeerServiceExamineProcedure,
+		}
+	})
+	peerServiceClearFindingsSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods().ByName("ClearFindings"),
+			Procedure:  PeerServiceClearFindingsProcedure,
+		}
+	})
 )
 
 // PeerServiceClient is a client for the holdfast.peer.v1.PeerService service.
@@ -88,182 +150,10 @@ type PeerServiceClient interface {
 	ClearFindings(context.Context, *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error)
 }
 
-// NewPeerServiceClient constructs a client for the holdfast.peer.v1.PeerService service. By
-// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
-// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PeerServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	peerServiceMethods := v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods()
-	return &peerServiceClient{
-		describe: connect.NewClient[v1.DescribeRequest, v1.DescribeResponse](
-			httpClient,
-			baseURL+PeerServiceDescribeProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Describe")),
-			connect.WithClientOptions(opts...),
-		),
-		forward: connect.NewClient[v1.ForwardRequest, v1.ForwardResponse](
-			httpClient,
-			baseURL+PeerServiceForwardProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Forward")),
-			connect.WithClientOptions(opts...),
-		),
-		await: connect.NewClient[v1.AwaitRequest, v1.AwaitResponse](
-			httpClient,
-			baseURL+PeerServiceAwaitProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Await")),
-			connect.WithClientOptions(opts...),
-		),
-		admin: connect.NewClient[v1.AdminRequest, v1.AdminResponse](
-			httpClient,
-			baseURL+PeerServiceAdminProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Admin")),
-			connect.WithClientOptions(opts...),
-		),
-		stateHash: connect.NewClient[v1.StateHashRequest, v1.StateHashResponse](
-			httpClient,
-			baseURL+PeerServiceStateHashProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("StateHash")),
-			connect.WithClientOptions(opts...),
-		),
-		readIndex: connect.NewClient[v1.ReadIndexRequest, v1.ReadIndexResponse](
-			httpClient,
-			baseURL+PeerServiceReadIndexProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("ReadIndex")),
-			connect.WithClientOptions(opts...),
-		),
-		removed: connect.NewClient[v1.RemovedRequest, v1.RemovedResponse](
-			httpClient,
-			baseURL+PeerServiceRemovedProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Removed")),
-			connect.WithClientOptions(opts...),
-		),
-		encryptionKeys: connect.NewClient[v1.EncryptionKeysRequest, v1.EncryptionKeysResponse](
-			httpClient,
-			baseURL+PeerServiceEncryptionKeysProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("EncryptionKeys")),
-			connect.WithClientOptions(opts...),
-		),
-		examine: connect.NewClient[v1.ExamineRequest, v1.ExamineResponse](
-			httpClient,
-			baseURL+PeerServiceExamineProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Examine")),
-			connect.WithClientOptions(opts...),
-		),
-		clearFindings: connect.NewClient[v1.ClearFindingsRequest, v1.ClearFindingsResponse](
-			httpClient,
-			baseURL+PeerServiceClearFindingsProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("ClearFindings")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// peerServiceClient implements PeerServiceClient.
-type peerServiceClient struct {
-	describe       *connect.Client[v1.DescribeRequest, v1.DescribeResponse]
-	forward        *connect.Client[v1.ForwardRequest, v1.ForwardResponse]
-	await          *connect.Client[v1.AwaitRequest, v1.AwaitResponse]
-	admin          *connect.Client[v1.AdminRequest, v1.AdminResponse]
-	stateHash      *connect.Client[v1.StateHashRequest, v1.StateHashResponse]
-	readIndex      *connect.Client[v1.ReadIndexRequest, v1.ReadIndexResponse]
-	removed        *connect.Client[v1.RemovedRequest, v1.RemovedResponse]
-	encryptionKeys *connect.Client[v1.EncryptionKeysRequest, v1.EncryptionKeysResponse]
-	examine        *connect.Client[v1.ExamineRequest, v1.ExamineResponse]
-	clearFindings  *connect.Client[v1.ClearFindingsRequest, v1.ClearFindingsResponse]
-}
-
-// Describe calls holdfast.peer.v1.PeerService.Describe.
-func (c *peerServiceClient) Describe(ctx context.Context, req *v1.DescribeRequest) (*v1.DescribeResponse, error) {
-	response, err := c.describe.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Forward calls holdfast.peer.v1.PeerService.Forward.
-func (c *peerServiceClient) Forward(ctx context.Context, req *v1.ForwardRequest) (*v1.ForwardResponse, error) {
-	response, err := c.forward.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Await calls holdfast.peer.v1.PeerService.Await.
-func (c *peerServiceClient) Await(ctx context.Context, req *v1.AwaitRequest) (*v1.AwaitResponse, error) {
-	response, err := c.await.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Admin calls holdfast.peer.v1.PeerService.Admin.
-func (c *peerServiceClient) Admin(ctx context.Context, req *v1.AdminRequest) (*v1.AdminResponse, error) {
-	response, err := c.admin.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// StateHash calls holdfast.peer.v1.PeerService.StateHash.
-func (c *peerServiceClient) StateHash(ctx context.Context, req *v1.StateHashRequest) (*v1.StateHashResponse, error) {
-	response, err := c.stateHash.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ReadIndex calls holdfast.peer.v1.PeerService.ReadIndex.
-func (c *peerServiceClient) ReadIndex(ctx context.Context, req *v1.ReadIndexRequest) (*v1.ReadIndexResponse, error) {
-	response, err := c.readIndex.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Removed calls holdfast.peer.v1.PeerService.Removed.
-func (c *peerServiceClient) Removed(ctx context.Context, req *v1.RemovedRequest) (*v1.RemovedResponse, error) {
-	response, err := c.removed.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// EncryptionKeys calls holdfast.peer.v1.PeerService.EncryptionKeys.
-func (c *peerServiceClient) EncryptionKeys(ctx context.Context, req *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error) {
-	response, err := c.encryptionKeys.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Examine calls holdfast.peer.v1.PeerService.Examine.
-func (c *peerServiceClient) Examine(ctx context.Context, req *v1.ExamineRequest) (*v1.ExamineResponse, error) {
-	response, err := c.examine.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// ClearFindings calls holdfast.peer.v1.PeerService.ClearFindings.
-func (c *peerServiceClient) ClearFindings(ctx context.Context, req *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error) {
-	response, err := c.clearFindings.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// NewPeerServiceClient constructs a client for the holdfast.peer.v1.PeerService service. Multiple
+// service clients may share a single connect.Client.
+func NewPeerServiceClient(client *connect.Client) PeerServiceClient {
+	return &peerServiceClient{client: client}
 }
 
 // PeerServiceHandler is an implementation of the holdfast.peer.v1.PeerService service.
@@ -296,140 +186,269 @@ type PeerServiceHandler interface {
 	ClearFindings(context.Context, *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error)
 }
 
-// NewPeerServiceHandler builds an HTTP handler from the service implementation. It returns the path
-// on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	peerServiceMethods := v1.File_holdfast_peer_v1_peer_proto.Services().ByName("PeerService").Methods()
-	peerServiceDescribeHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceDescribeProcedure,
-		svc.Describe,
-		connect.WithSchema(peerServiceMethods.ByName("Describe")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPeerServiceHandler registers svc as the holdfast.peer.v1.PeerService implementation on
+// server.
+func RegisterPeerServiceHandler(server *connect.Server, svc PeerServiceHandler) {
+	adapter := peerServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: peerServiceDescribeSpec(), Handler: adapter.describe},
+		connect.Method{Spec: peerServiceForwardSpec(), Handler: adapter.forward},
+		connect.Method{Spec: peerServiceAwaitSpec(), Handler: adapter.await},
+		connect.Method{Spec: peerServiceAdminSpec(), Handler: adapter.admin},
+		connect.Method{Spec: peerServiceStateHashSpec(), Handler: adapter.stateHash},
+		connect.Method{Spec: peerServiceReadIndexSpec(), Handler: adapter.readIndex},
+		connect.Method{Spec: peerServiceRemovedSpec(), Handler: adapter.removed},
+		connect.Method{Spec: peerServiceEncryptionKeysSpec(), Handler: adapter.encryptionKeys},
+		connect.Method{Spec: peerServiceExamineSpec(), Handler: adapter.examine},
+		connect.Method{Spec: peerServiceClearFindingsSpec(), Handler: adapter.clearFindings},
 	)
-	peerServiceForwardHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceForwardProcedure,
-		svc.Forward,
-		connect.WithSchema(peerServiceMethods.ByName("Forward")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceAwaitHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceAwaitProcedure,
-		svc.Await,
-		connect.WithSchema(peerServiceMethods.ByName("Await")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceAdminHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceAdminProcedure,
-		svc.Admin,
-		connect.WithSchema(peerServiceMethods.ByName("Admin")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceStateHashHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceStateHashProcedure,
-		svc.StateHash,
-		connect.WithSchema(peerServiceMethods.ByName("StateHash")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceReadIndexHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceReadIndexProcedure,
-		svc.ReadIndex,
-		connect.WithSchema(peerServiceMethods.ByName("ReadIndex")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceRemovedHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceRemovedProcedure,
-		svc.Removed,
-		connect.WithSchema(peerServiceMethods.ByName("Removed")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceEncryptionKeysHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceEncryptionKeysProcedure,
-		svc.EncryptionKeys,
-		connect.WithSchema(peerServiceMethods.ByName("EncryptionKeys")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceExamineHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceExamineProcedure,
-		svc.Examine,
-		connect.WithSchema(peerServiceMethods.ByName("Examine")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceClearFindingsHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceClearFindingsProcedure,
-		svc.ClearFindings,
-		connect.WithSchema(peerServiceMethods.ByName("ClearFindings")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.peer.v1.PeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PeerServiceDescribeProcedure:
-			peerServiceDescribeHandler.ServeHTTP(w, r)
-		case PeerServiceForwardProcedure:
-			peerServiceForwardHandler.ServeHTTP(w, r)
-		case PeerServiceAwaitProcedure:
-			peerServiceAwaitHandler.ServeHTTP(w, r)
-		case PeerServiceAdminProcedure:
-			peerServiceAdminHandler.ServeHTTP(w, r)
-		case PeerServiceStateHashProcedure:
-			peerServiceStateHashHandler.ServeHTTP(w, r)
-		case PeerServiceReadIndexProcedure:
-			peerServiceReadIndexHandler.ServeHTTP(w, r)
-		case PeerServiceRemovedProcedure:
-			peerServiceRemovedHandler.ServeHTTP(w, r)
-		case PeerServiceEncryptionKeysProcedure:
-			peerServiceEncryptionKeysHandler.ServeHTTP(w, r)
-		case PeerServiceExamineProcedure:
-			peerServiceExamineHandler.ServeHTTP(w, r)
-		case PeerServiceClearFindingsProcedure:
-			peerServiceClearFindingsHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPeerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerServiceHandler struct{}
 
 func (UnimplementedPeerServiceHandler) Describe(context.Context, *v1.DescribeRequest) (*v1.DescribeResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Describe is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.Describe is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) Forward(context.Context, *v1.ForwardRequest) (*v1.ForwardResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Forward is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.Forward is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) Await(context.Context, *v1.AwaitRequest) (*v1.AwaitResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Await is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.Await is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) Admin(context.Context, *v1.AdminRequest) (*v1.AdminResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Admin is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.Admin is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) StateHash(context.Context, *v1.StateHashRequest) (*v1.StateHashResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.StateHash is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.StateHash is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) ReadIndex(context.Context, *v1.ReadIndexRequest) (*v1.ReadIndexResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.ReadIndex is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.ReadIndex is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) Removed(context.Context, *v1.RemovedRequest) (*v1.RemovedResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Removed is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.Removed is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) EncryptionKeys(context.Context, *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.EncryptionKeys is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.EncryptionKeys is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) Examine(context.Context, *v1.ExamineRequest) (*v1.ExamineResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.Examine is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.Examine is not implemented")
 }
 
 func (UnimplementedPeerServiceHandler) ClearFindings(context.Context, *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PeerService.ClearFindings is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PeerService.ClearFindings is not implemented")
+}
+
+type peerServiceClient struct {
+	client *connect.Client
+}
+
+func (c *peerServiceClient) Describe(ctx context.Context, req *v1.DescribeRequest) (*v1.DescribeResponse, error) {
+	var res v1.DescribeResponse
+	if err := c.client.CallUnary(ctx, peerServiceDescribeSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) Forward(ctx context.Context, req *v1.ForwardRequest) (*v1.ForwardResponse, error) {
+	var res v1.ForwardResponse
+	if err := c.client.CallUnary(ctx, peerServiceForwardSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) Await(ctx context.Context, req *v1.AwaitRequest) (*v1.AwaitResponse, error) {
+	var res v1.AwaitResponse
+	if err := c.client.CallUnary(ctx, peerServiceAwaitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) Admin(ctx context.Context, req *v1.AdminRequest) (*v1.AdminResponse, error) {
+	var res v1.AdminResponse
+	if err := c.client.CallUnary(ctx, peerServiceAdminSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) StateHash(ctx context.Context, req *v1.StateHashRequest) (*v1.StateHashResponse, error) {
+	var res v1.StateHashResponse
+	if err := c.client.CallUnary(ctx, peerServiceStateHashSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) ReadIndex(ctx context.Context, req *v1.ReadIndexRequest) (*v1.ReadIndexResponse, error) {
+	var res v1.ReadIndexResponse
+	if err := c.client.CallUnary(ctx, peerServiceReadIndexSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) Removed(ctx context.Context, req *v1.RemovedRequest) (*v1.RemovedResponse, error) {
+	var res v1.RemovedResponse
+	if err := c.client.CallUnary(ctx, peerServiceRemovedSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) EncryptionKeys(ctx context.Context, req *v1.EncryptionKeysRequest) (*v1.EncryptionKeysResponse, error) {
+	var res v1.EncryptionKeysResponse
+	if err := c.client.CallUnary(ctx, peerServiceEncryptionKeysSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) Examine(ctx context.Context, req *v1.ExamineRequest) (*v1.ExamineResponse, error) {
+	var res v1.ExamineResponse
+	if err := c.client.CallUnary(ctx, peerServiceExamineSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *peerServiceClient) ClearFindings(ctx context.Context, req *v1.ClearFindingsRequest) (*v1.ClearFindingsResponse, error) {
+	var res v1.ClearFindingsResponse
+	if err := c.client.CallUnary(ctx, peerServiceClearFindingsSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type peerServiceHandler struct{ svc PeerServiceHandler }
+
+func (h peerServiceHandler) describe(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.DescribeRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Describe(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) forward(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ForwardRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Forward(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) await(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AwaitRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Await(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) admin(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AdminRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Admin(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) stateHash(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.StateHashRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.StateHash(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) readIndex(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReadIndexRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ReadIndex(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) removed(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemovedRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Removed(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) encryptionKeys(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.EncryptionKeysRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.EncryptionKeys(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) examine(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ExamineRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Examine(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h peerServiceHandler) clearFindings(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ClearFindingsRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ClearFindings(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }

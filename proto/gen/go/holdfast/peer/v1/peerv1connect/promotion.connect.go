@@ -5,42 +5,55 @@
 package peerv1connect
 
 import (
-	connect "connectrpc.com/connect"
+	connect "connectrpc.com/connect/v2"
 	context "context"
-	errors "errors"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
-	http "net/http"
-	strings "strings"
+	sync "sync"
 )
-
-// This is a compile-time assertion to ensure that this generated file and the connect package are
-// compatible. If you get a compiler error that this constant is not defined, this code was
-// generated with a version of connect newer than the one compiled into your binary. You can fix the
-// problem by either regenerating this code with an older version of connect or updating the connect
-// version compiled into your binary.
-const _ = connect.IsAtLeastVersion1_13_0
 
 const (
 	// PromotionServiceName is the fully-qualified name of the PromotionService service.
 	PromotionServiceName = "holdfast.peer.v1.PromotionService"
 )
 
-// These constants are the fully-qualified names of the RPCs defined in this package. They're
-// exposed at runtime as Spec.Procedure and as the final two segments of the HTTP route.
+// These constants are the procedure names of the RPCs defined in this package. They're exposed at
+// runtime as Spec.Procedure and as the final two segments of the HTTP route.
 //
 // Note that these are different from the fully-qualified method names used by
 // google.golang.org/protobuf/reflect/protoreflect. To convert from these constants to
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PromotionServiceInspectProcedure is the fully-qualified name of the PromotionService's Inspect
-	// RPC.
+	// PromotionServiceInspectProcedure is the procedure name of the PromotionService's Inspect RPC.
 	PromotionServiceInspectProcedure = "/holdfast.peer.v1.PromotionService/Inspect"
-	// PromotionServiceCampaignProcedure is the fully-qualified name of the PromotionService's Campaign
-	// RPC.
+	// PromotionServiceCampaignProcedure is the procedure name of the PromotionService's Campaign RPC.
 	PromotionServiceCampaignProcedure = "/holdfast.peer.v1.PromotionService/Campaign"
-	// PromotionServiceVoteProcedure is the fully-qualified name of the PromotionService's Vote RPC.
+	// PromotionServiceVoteProcedure is the procedure name of the PromotionService's Vote RPC.
 	PromotionServiceVoteProcedure = "/holdfast.peer.v1.PromotionService/Vote"
+)
+
+var (
+	promotionServiceInspectSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_promotion_proto.Services().ByName("PromotionService").Methods().ByName("Inspect"),
+			Procedure:  PromotionServiceInspectProcedure,
+		}
+	})
+	promotionServiceCampaignSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_promotion_proto.Services().ByName("PromotionService").Methods().ByName("Campaign"),
+			Procedure:  PromotionServiceCampaignProcedure,
+		}
+	})
+	promotionServiceVoteSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_holdfast_peer_v1_promotion_proto.Services().ByName("PromotionService").Methods().ByName("Vote"),
+			Procedure:  PromotionServiceVoteProcedure,
+		}
+	})
 )
 
 // PromotionServiceClient is a client for the holdfast.peer.v1.PromotionService service.
@@ -54,69 +67,9 @@ type PromotionServiceClient interface {
 }
 
 // NewPromotionServiceClient constructs a client for the holdfast.peer.v1.PromotionService service.
-// By default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped
-// responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
-// connect.WithGRPC() or connect.WithGRPCWeb() options.
-//
-// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
-// http://api.acme.com or https://acme.com/grpc).
-func NewPromotionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PromotionServiceClient {
-	baseURL = strings.TrimRight(baseURL, "/")
-	promotionServiceMethods := v1.File_holdfast_peer_v1_promotion_proto.Services().ByName("PromotionService").Methods()
-	return &promotionServiceClient{
-		inspect: connect.NewClient[v1.InspectRequest, v1.InspectResponse](
-			httpClient,
-			baseURL+PromotionServiceInspectProcedure,
-			connect.WithSchema(promotionServiceMethods.ByName("Inspect")),
-			connect.WithClientOptions(opts...),
-		),
-		campaign: connect.NewClient[v1.CampaignRequest, v1.CampaignResponse](
-			httpClient,
-			baseURL+PromotionServiceCampaignProcedure,
-			connect.WithSchema(promotionServiceMethods.ByName("Campaign")),
-			connect.WithClientOptions(opts...),
-		),
-		vote: connect.NewClient[v1.VoteRequest, v1.VoteResponse](
-			httpClient,
-			baseURL+PromotionServiceVoteProcedure,
-			connect.WithSchema(promotionServiceMethods.ByName("Vote")),
-			connect.WithClientOptions(opts...),
-		),
-	}
-}
-
-// promotionServiceClient implements PromotionServiceClient.
-type promotionServiceClient struct {
-	inspect  *connect.Client[v1.InspectRequest, v1.InspectResponse]
-	campaign *connect.Client[v1.CampaignRequest, v1.CampaignResponse]
-	vote     *connect.Client[v1.VoteRequest, v1.VoteResponse]
-}
-
-// Inspect calls holdfast.peer.v1.PromotionService.Inspect.
-func (c *promotionServiceClient) Inspect(ctx context.Context, req *v1.InspectRequest) (*v1.InspectResponse, error) {
-	response, err := c.inspect.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Campaign calls holdfast.peer.v1.PromotionService.Campaign.
-func (c *promotionServiceClient) Campaign(ctx context.Context, req *v1.CampaignRequest) (*v1.CampaignResponse, error) {
-	response, err := c.campaign.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
-// Vote calls holdfast.peer.v1.PromotionService.Vote.
-func (c *promotionServiceClient) Vote(ctx context.Context, req *v1.VoteRequest) (*v1.VoteResponse, error) {
-	response, err := c.vote.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
+// Multiple service clients may share a single connect.Client.
+func NewPromotionServiceClient(client *connect.Client) PromotionServiceClient {
+	return &promotionServiceClient{client: client}
 }
 
 // PromotionServiceHandler is an implementation of the holdfast.peer.v1.PromotionService service.
@@ -129,56 +82,94 @@ type PromotionServiceHandler interface {
 	Vote(context.Context, *v1.VoteRequest) (*v1.VoteResponse, error)
 }
 
-// NewPromotionServiceHandler builds an HTTP handler from the service implementation. It returns the
-// path on which to mount the handler and the handler itself.
-//
-// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
-// and JSON codecs. They also support gzip compression.
-func NewPromotionServiceHandler(svc PromotionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
-	promotionServiceMethods := v1.File_holdfast_peer_v1_promotion_proto.Services().ByName("PromotionService").Methods()
-	promotionServiceInspectHandler := connect.NewUnaryHandlerSimple(
-		PromotionServiceInspectProcedure,
-		svc.Inspect,
-		connect.WithSchema(promotionServiceMethods.ByName("Inspect")),
-		connect.WithHandlerOptions(opts...),
+// RegisterPromotionServiceHandler registers svc as the holdfast.peer.v1.PromotionService
+// implementation on server.
+func RegisterPromotionServiceHandler(server *connect.Server, svc PromotionServiceHandler) {
+	adapter := promotionServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: promotionServiceInspectSpec(), Handler: adapter.inspect},
+		connect.Method{Spec: promotionServiceCampaignSpec(), Handler: adapter.campaign},
+		connect.Method{Spec: promotionServiceVoteSpec(), Handler: adapter.vote},
 	)
-	promotionServiceCampaignHandler := connect.NewUnaryHandlerSimple(
-		PromotionServiceCampaignProcedure,
-		svc.Campaign,
-		connect.WithSchema(promotionServiceMethods.ByName("Campaign")),
-		connect.WithHandlerOptions(opts...),
-	)
-	promotionServiceVoteHandler := connect.NewUnaryHandlerSimple(
-		PromotionServiceVoteProcedure,
-		svc.Vote,
-		connect.WithSchema(promotionServiceMethods.ByName("Vote")),
-		connect.WithHandlerOptions(opts...),
-	)
-	return "/holdfast.peer.v1.PromotionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case PromotionServiceInspectProcedure:
-			promotionServiceInspectHandler.ServeHTTP(w, r)
-		case PromotionServiceCampaignProcedure:
-			promotionServiceCampaignHandler.ServeHTTP(w, r)
-		case PromotionServiceVoteProcedure:
-			promotionServiceVoteHandler.ServeHTTP(w, r)
-		default:
-			http.NotFound(w, r)
-		}
-	})
 }
 
 // UnimplementedPromotionServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPromotionServiceHandler struct{}
 
 func (UnimplementedPromotionServiceHandler) Inspect(context.Context, *v1.InspectRequest) (*v1.InspectResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PromotionService.Inspect is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PromotionService.Inspect is not implemented")
 }
 
 func (UnimplementedPromotionServiceHandler) Campaign(context.Context, *v1.CampaignRequest) (*v1.CampaignResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PromotionService.Campaign is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PromotionService.Campaign is not implemented")
 }
 
 func (UnimplementedPromotionServiceHandler) Vote(context.Context, *v1.VoteRequest) (*v1.VoteResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.peer.v1.PromotionService.Vote is not implemented"))
+	return nil, connect.NewError(connect.CodeUnimplemented, "holdfast.peer.v1.PromotionService.Vote is not implemented")
+}
+
+type promotionServiceClient struct {
+	client *connect.Client
+}
+
+func (c *promotionServiceClient) Inspect(ctx context.Context, req *v1.InspectRequest) (*v1.InspectResponse, error) {
+	var res v1.InspectResponse
+	if err := c.client.CallUnary(ctx, promotionServiceInspectSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *promotionServiceClient) Campaign(ctx context.Context, req *v1.CampaignRequest) (*v1.CampaignResponse, error) {
+	var res v1.CampaignResponse
+	if err := c.client.CallUnary(ctx, promotionServiceCampaignSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *promotionServiceClient) Vote(ctx context.Context, req *v1.VoteRequest) (*v1.VoteResponse, error) {
+	var res v1.VoteResponse
+	if err := c.client.CallUnary(ctx, promotionServiceVoteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type promotionServiceHandler struct{ svc PromotionServiceHandler }
+
+func (h promotionServiceHandler) inspect(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.InspectRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Inspect(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h promotionServiceHandler) campaign(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CampaignRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Campaign(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h promotionServiceHandler) vote(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.VoteRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Vote(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }
