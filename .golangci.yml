@@ -5,7 +5,7 @@ version: "2"
 run:
   timeout: 10m
   # The first tag is the Makefile's. The others add the tests that have their own make targets.
-  build-tags: [disable_grpc_modules, proxies, soak, tracing]
+  build-tags: [disable_grpc_modules, holdfast_scripted, proxies, soak, tracing]
 
 linters:
   default: none

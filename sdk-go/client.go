@@ -210,8 +210,8 @@ func (c *Client) startSession() *sessionFuture {
 func (c *Client) openSession(ctx context.Context) (*session.Session, error) {
 	s, err := session.Open(ctx, c.router, session.Config{
 		Namespace: c.cfg.namespace, Metadata: c.cfg.metadata,
-		TTL: c.cfg.ttl, SafetyMargin: c.cfg.safetyMargin, CallTimeout: c.cfg.callTimeout, Clock: c.cfg.clock,
-		Logger: c.log, Warnings: c.warnings,
+		TTL: c.cfg.ttl, SafetyMargin: c.cfg.safetyMargin, CallTimeout: c.cfg.callTimeout,
+		Clock: c.cfg.clock, Collector: c.cfg.collector, Logger: c.log, Warnings: c.warnings,
 		Context: c.ctx, Go: c.wg.Go,
 		Export: exportError, OnLoss: c.telemetry.recordLoss, OnRecall: c.telemetry.recordRecall,
 	})

@@ -31,7 +31,11 @@ type config struct {
 	omitNames    bool
 	tracer       trace.TracerProvider
 	meter        metric.MeterProvider
-	clock        clock.Clock
+
+	// Only tests replace these.
+	clock     clock.Clock
+	network   http.RoundTripper
+	collector *session.Collector
 }
 
 // Endpoints adds the base URLs of cluster nodes, in the form [http[s]://]HOST[:PORT][/PREFIX] (HF-11.34).

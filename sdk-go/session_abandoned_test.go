@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 // dropped is must without the reference that it keeps.
@@ -17,9 +19,8 @@ func dropped(h *Handle, err error) *Handle {
 	return h
 }
 
-// awaitWarnings collects garbage and expects n warnings that name this file. Virtual time passes only afterwards.
-func (b *logBuffer) awaitWarnings(t *testing.T, n int) {
-	t.Helper()
+// collectGarbage runs the real collector, and the cleanups that it queues. No virtual time passes.
+func collectGarbage() {
 	for range 10 { // a cleanup or a goroutine that is ending may refer to a handle for another cycle
 		synctest.Wait()
 		runtime.GC()
@@ -28,6 +29,11 @@ func (b *logBuffer) awaitWarnings(t *testing.T, n int) {
 			runtime.Gosched()
 		}
 	}
+}
+
+// awaitWarnings expects n warnings that name this file.
+func (b *logBuffer) awaitWarnings(t *testing.T, n int) {
+	t.Helper()
 	time.Sleep(2 * time.Second) // the session looks for collected handles every second
 	if got := len(b.matching("session_abandoned_test.go:")); got != n {
 		t.Fatalf("got %d warnings with the place of the acquire, want %d: %q", got, n, b.matching(""))
@@ -48,6 +54,7 @@ func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
 			_, _, err := c.Lock("in a run").TryAcquire(ctx)
 			return err
 		}), nil)
+		collectGarbage()
 		log.awaitWarnings(t, 4)
 
 		for _, step := range []struct {
@@ -68,13 +75,14 @@ func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
 // HF-11.37
 func TestCollectedHandleDoesNotDelayClose(t *testing.T) {
 	var log logBuffer
+	var collector session.Collector
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		dropped(c.Lock("a").Acquire(t.Context()))
+		collector.Collect(dropped(c.Lock("a").Acquire(t.Context())).reference())
 		log.awaitWarnings(t, 1)
 		start := time.Now()
 		wantErr(t, c.Close(t.Context()), nil)
 		if took := time.Since(start); took > time.Second || f.Held() != 1 {
 			t.Errorf("Close took %v and left %d locks, want no wait and a lock that expires", took, f.Held())
 		}
-	}, log.option())
+	}, log.option(), func(c *config) { c.collector = &collector })
 }

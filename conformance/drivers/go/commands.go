@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	pb "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/conformance/v1"
@@ -169,7 +170,7 @@ func (d *driver) open(o *pb.Open) *pb.Result {
 	if o.GetAuthority() != "" {
 		opts = append(opts, holdfast.WithTLS(tlsOf(o)))
 	}
-	c, err := holdfast.New(append(opts, credentialOptions(o)...)...)
+	c, err := holdfast.New(slices.Concat(opts, credentialOptions(o), d.options)...)
 	if err != nil {
 		return result(err)
 	}

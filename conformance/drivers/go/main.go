@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,7 +25,8 @@ type driver struct {
 	guard fence.Guard
 	wg    sync.WaitGroup
 
-	stdoutMu sync.Mutex
+	output  func(*pb.Report)  // safe for concurrent use
+	options []holdfast.Option // of every client
 
 	mu      sync.Mutex
 	clients map[string]*holdfast.Client
@@ -57,19 +59,32 @@ type worker struct {
 }
 
 func main() {
+	if slices.Contains(os.Args[1:], "--scripted") {
+		serveScript()
+	}
 	if path := os.Getenv("CONFORMANCE_HOSTS_FILE"); path != "" {
 		resolveFrom(path)
 	}
-	d := &driver{clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},
-		workers: map[string]*worker{}, cancels: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{},
-		jobs: map[[2]string]context.Context{}, callTimeouts: map[string]time.Duration{},
-		pools: map[[2]string]*holdfast.Pool[string]{}, works: map[uint64]*work{}}
+	d := newDriver(reportToStdout)
 	err := d.serve(bufio.NewReader(os.Stdin))
 	d.closeAll()
+	exit(err)
+}
+
+func exit(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "driver:", err)
 		os.Exit(1)
 	}
+	os.Exit(0)
+}
+
+func newDriver(output func(*pb.Report), options ...holdfast.Option) *driver {
+	return &driver{output: output, options: options,
+		clients: map[string]*holdfast.Client{}, handles: map[string]*namedHandle{}, owners: map[[2]string]*holdfast.Owner{},
+		workers: map[string]*worker{}, cancels: map[uint64]context.CancelFunc{}, steps: map[uint64]chan struct{}{},
+		jobs: map[[2]string]context.Context{}, callTimeouts: map[string]time.Duration{},
+		pools: map[[2]string]*holdfast.Pool[string]{}, works: map[uint64]*work{}}
 }
 
 // serve executes commands until EOF.
@@ -82,26 +97,31 @@ func (d *driver) serve(in io.Reader) error {
 			}
 			return err
 		}
-		ctx, stop := context.WithCancel(context.Background())
-		d.mu.Lock()
-		d.cancels[c.GetId()] = stop
-		d.steps[c.GetId()] = make(chan struct{}, 1)
-		if w := c.GetWork(); w != nil { // before the next command can refer to it
-			d.works[c.GetId()] = newWork(d.clients[w.GetClient()], w)
-		}
-		d.mu.Unlock()
-		do := func() {
-			defer stop()
-			r := d.execute(ctx, c)
-			r.Command = c.GetId()
-			d.report(&pb.Report{Report: &pb.Report_Result{Result: r}})
-		}
-		if c.GetLine() == "" {
-			d.wg.Go(do)
-			continue
-		}
-		d.workerFor(c.GetLine()).queue <- do
+		d.start(c)
 	}
+}
+
+// start executes a command in the background.
+func (d *driver) start(c *pb.Command) {
+	ctx, stop := context.WithCancel(context.Background())
+	d.mu.Lock()
+	d.cancels[c.GetId()] = stop
+	d.steps[c.GetId()] = make(chan struct{}, 1)
+	if w := c.GetWork(); w != nil { // before the next command can refer to it
+		d.works[c.GetId()] = newWork(d.clients[w.GetClient()], w)
+	}
+	d.mu.Unlock()
+	do := func() {
+		defer stop()
+		r := d.execute(ctx, c)
+		r.Command = c.GetId()
+		d.output(&pb.Report{Report: &pb.Report_Result{Result: r}})
+	}
+	if c.GetLine() == "" {
+		d.wg.Go(do)
+		return
+	}
+	d.workerFor(c.GetLine()).queue <- do
 }
 
 // workerFor returns the named worker, starting it on first use.
@@ -142,16 +162,18 @@ func (d *driver) closeAll() {
 	wg.Wait()
 }
 
-func (d *driver) report(r *pb.Report) {
-	d.stdoutMu.Lock()
-	defer d.stdoutMu.Unlock()
+var stdoutMu sync.Mutex
+
+func reportToStdout(r *pb.Report) {
+	stdoutMu.Lock()
+	defer stdoutMu.Unlock()
 	if err := wire.Write(os.Stdout, r); err != nil {
 		os.Exit(1) // the runner has exited
 	}
 }
 
 func (d *driver) emit(e *pb.Event) {
-	d.report(&pb.Report{Report: &pb.Report_Event{Event: e}})
+	d.output(&pb.Report{Report: &pb.Report_Event{Event: e}})
 }
 
 // watchHandle forwards the notifications of h to the runner.

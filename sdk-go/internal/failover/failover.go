@@ -20,13 +20,13 @@ package failover
 import (
 	"context"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/jitter"
 )
 
 const (
@@ -137,7 +137,7 @@ func (m *Monitor) knownTerm() uint64 {
 }
 
 func (m *Monitor) run(ctx context.Context) {
-	next, failures := int(rand.Int32N(1<<16)), 0 //nolint:gosec // only spreads load
+	next, failures := jitter.Below(1<<16), 0
 	for sleep(ctx, stallThreshold) {
 		stalled, running := m.scan()
 		if !running {

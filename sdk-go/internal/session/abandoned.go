@@ -68,12 +68,19 @@ func (r *Reference) watchAfterConfirmation() bool {
 
 func (r *Reference) watch(a abandonedHandle) runtime.Cleanup {
 	a.hold, a.inner = r.hold, r.inner
-	return runtime.AddCleanup(r, func(a abandonedHandle) {
-		c := &a.hold.s.collected
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.handles = append(c.handles, a)
-	}, a)
+	if c := r.hold.s.cfg.Collector; c != nil {
+		c.watch(r, a)
+		return runtime.Cleanup{}
+	}
+	return runtime.AddCleanup(r, abandonedHandle.report, a)
+}
+
+// report tells the session that the handle was collected.
+func (a abandonedHandle) report() {
+	c := &a.hold.s.collected
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.handles = append(c.handles, a)
 }
 
 // expireAbandonedLocked logs the collected handles, and schedules their release for when the session would expire.

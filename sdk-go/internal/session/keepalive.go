@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/dial"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/jitter"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/transport"
 )
 
@@ -83,12 +83,12 @@ func (s *Session) sleepUntilRenewal(failures int) bool {
 // untilRenewal returns the delay before the next renewal attempt.
 func (s *Session) untilRenewal(failures int) time.Duration {
 	if failures > 0 {
-		return min(transport.Backoff(failures), time.Duration(rand.Int64N(int64(s.ttl/10))))
+		return min(transport.Backoff(failures), jitter.Below(s.ttl/10))
 	}
 	s.lock()
 	defer s.unlock()
-	jitter := 0.9 + 0.2*rand.Float64()
-	due := s.renewedAt + time.Duration(float64(s.ttl/3)*jitter)
+	factor := 0.9 + 0.2*jitter.Fraction()
+	due := s.renewedAt + time.Duration(float64(s.ttl/3)*factor)
 	return due - s.clock.Now()
 }
 

@@ -85,7 +85,7 @@ func (h *hold) retireAndConfirmLocked() {
 func (h *hold) confirmLocked() {
 	h.reuse.confirmed = true
 	for _, r := range h.reuse.unwatched {
-		if r.lost == nil { // see Reference.Lost
+		if r.lost == nil || h.s.cfg.Collector != nil { // see Reference.Lost and Collector.Collect
 			r.cleanup = r.watch(abandonedHandle{})
 		}
 	}

@@ -34,6 +34,7 @@ type Config struct {
 	SafetyMargin time.Duration // subtracted from every deadline
 	CallTimeout  time.Duration
 	Clock        clock.Clock
+	Collector    *Collector // nil except in tests
 
 	Logger   *slog.Logger
 	Warnings func() *slog.Logger // for likely bugs in the program

@@ -51,7 +51,8 @@ func (t *Transport) hostLocked(baseURL string) *host {
 // nameToResolve returns "" for a single machine, and where an HTTP proxy or the application's transport connects.
 func (t *Transport) nameToResolve(baseURL string) string {
 	u, err := url.Parse(baseURL)
-	if err != nil || t.cfg.NewRoundTripper != nil || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()) != nil {
+	if err != nil || t.cfg.NewRoundTripper != nil || t.cfg.Network != nil ||
+		u.Hostname() == "localhost" || net.ParseIP(u.Hostname()) != nil {
 		return ""
 	}
 	if proxy, err := dial.Proxy(&http.Request{URL: u}); proxy != nil || err != nil {

@@ -41,6 +41,9 @@ var keyExchanges = []tls.CurveID{
 // and net/http spends less CPU on it. Other RPCs use HTTP/2, which is negotiated over TLS and assumed
 // in plaintext.
 func (t *Transport) newRoundTripper(ep *Endpoint, kind PoolKind) http.RoundTripper {
+	if t.cfg.Network != nil {
+		return t.cfg.Network
+	}
 	if t.cfg.NewRoundTripper != nil {
 		return t.cfg.NewRoundTripper()
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/jitter"
 )
 
 // The backoff ceiling starts at InitialBackoff and doubles with each failure up to MaxBackoff (HF-11.7).
@@ -20,7 +20,7 @@ const (
 // Backoff returns the delay after the given number of consecutive failures, counted from 1. It uses
 // full jitter: the delay is uniform between zero and the ceiling.
 func Backoff(failures int) time.Duration {
-	return time.Duration(rand.Float64() * float64(backoffCeiling(failures)))
+	return jitter.Below(backoffCeiling(failures))
 }
 
 func backoffCeiling(failures int) time.Duration {

@@ -1,9 +1,10 @@
 package transport
 
 import (
-	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/jitter"
 )
 
 const (
@@ -48,4 +49,4 @@ func (t *Throttle) untilEnd() time.Duration {
 	return time.Until(t.until)
 }
 
-func withJitter(d time.Duration) time.Duration { return d + time.Duration(rand.Float64()*float64(d/4)) }
+func withJitter(d time.Duration) time.Duration { return d + jitter.Below(d/4) }

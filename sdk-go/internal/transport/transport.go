@@ -52,6 +52,10 @@ type Config struct {
 	// NewRoundTripper, if not nil, creates the connection pools in place of the defaults in http.go.
 	NewRoundTripper func() http.RoundTripper
 
+	// Network, if not nil, receives every request in place of a node. Unlike NewRoundTripper, it changes
+	// neither the pools nor whom the client trusts. Only tests set it.
+	Network http.RoundTripper
+
 	// LookupIP, if not nil, replaces the system's resolver.
 	LookupIP func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
