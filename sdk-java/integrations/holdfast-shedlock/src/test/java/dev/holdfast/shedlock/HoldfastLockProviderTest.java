@@ -27,10 +27,14 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
   @AutoClose private static final Server SERVER = Server.start();
   private static int tests;
 
-  @AutoClose("closeNow") private final HoldfastClient client = Holdfast.connect(SERVER.url());
+  @AutoClose("closeNow") private final HoldfastClient client = newClient();
   /** The suites use the same names in every test, and leave some of them locked. */
   private final String prefix = "test-" + ++tests;
   private final HoldfastLockProvider provider = new HoldfastLockProvider(client, prefix);
+
+  private static HoldfastClient newClient() {
+    return Holdfast.builder().endpoint(SERVER.url()).ttl(HOUR).callTimeout(Duration.ofMinutes(2)).build();
+  }
 
   /** Keeps connection setup out of the suites' short deadlines. */
   @BeforeEach
@@ -57,7 +61,7 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
 
   @Test
   void lockOutlivesItsSession() {
-    HoldfastClient other = Holdfast.connect(SERVER.url());
+    HoldfastClient other = newClient();
     SimpleLock lock = new HoldfastLockProvider(other, prefix).lock(lockConfig("job")).orElseThrow();
     other.closeNow();
     assertThat(provider.lock(lockConfig("job"))).isEmpty();
@@ -66,7 +70,8 @@ class HoldfastLockProviderTest extends AbstractExtensibleLockProviderIntegration
 
   @Test
   void lateUnlockLeavesTheNextRunLocked() {
-    SimpleLock late = provider.lock(lockConfig("job", Duration.ofMillis(100), Duration.ZERO)).orElseThrow();
+    SimpleLock late = provider.lock(lockConfig("job", Duration.ofMinutes(10), Duration.ZERO)).orElseThrow();
+    SERVER.advance(Duration.ofMinutes(10));
     assertUnlocked("job");
     assertThat(provider.lock(lockConfig("job"))).isPresent();
     late.unlock();

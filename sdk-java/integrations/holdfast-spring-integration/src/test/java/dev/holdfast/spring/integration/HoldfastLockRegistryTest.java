@@ -27,10 +27,15 @@ import org.springframework.integration.support.leader.LockRegistryLeaderInitiato
 class HoldfastLockRegistryTest {
   @AutoClose private static final Server SERVER = Server.start();
 
-  @AutoClose("closeNow") private final HoldfastClient client = Holdfast.connect(SERVER.url());
-  @AutoClose("closeNow") private final HoldfastClient otherClient = Holdfast.connect(SERVER.url());
+  @AutoClose("closeNow") private final HoldfastClient client = newClient();
+  @AutoClose("closeNow") private final HoldfastClient otherClient = newClient();
   private final HoldfastLockRegistry registry = new HoldfastLockRegistry(client);
   private final HoldfastLockRegistry other = new HoldfastLockRegistry(otherClient);
+
+  private static HoldfastClient newClient() {
+    return Holdfast.builder().endpoint(SERVER.url()).ttl(Duration.ofHours(2)).callTimeout(Duration.ofMinutes(2))
+        .build();
+  }
 
   @Test
   void locksForOneKeyAreInterchangeableAndReentrant() throws Exception {
@@ -67,7 +72,7 @@ class HoldfastLockRegistryTest {
   @Test
   void lazyResultsAndDefaultTextAreRefused() {
     assertThatThrownBy(() -> registry.executeLocked("a", () -> Stream.of(1))).hasMessageContaining("lazily");
-    assertThatThrownBy(() -> registry.executeLocked("a", Duration.ofSeconds(20), () -> new CompletableFuture<>()))
+    assertThatThrownBy(() -> registry.executeLocked("a", Duration.ofMinutes(2), () -> new CompletableFuture<>()))
         .hasMessageContaining("not completed");
     assertThat(registry.obtain("a").handle()).isEmpty();
     assertThatThrownBy(registry.obtain("order-com.example.Order@5ca881b5")::lock).hasMessageContaining("default text");
@@ -83,7 +88,9 @@ class HoldfastLockRegistryTest {
 
   @Test
   void expiryIsReportedUntilUnlock() throws Exception {
-    registry.obtain("a").lock(Duration.ofMillis(100));
+    registry.obtain("a").lock(Duration.ofMinutes(10));
+    SERVER.advance(Duration.ofMinutes(10));
+    registry.obtain("a").handle().orElseThrow().lost().toCompletableFuture().get();
     long next = other.executeLocked("a", () -> other.obtain("a").handle().orElseThrow().token());
     assertThat(next).isGreaterThan(registry.obtain("a").handle().orElseThrow().token());
     assertThatThrownBy(() -> registry.obtain("a").lock()).isInstanceOf(LostException.class);
@@ -94,15 +101,12 @@ class HoldfastLockRegistryTest {
 
   @Test
   void renewalChangesTheTtl() throws Exception {
-    try (HoldfastClient longLived = Holdfast.builder().endpoint(SERVER.url()).ttl(Duration.ofHours(2)).build()) {
-      HoldfastLockRegistry locks = new HoldfastLockRegistry(longLived);
-      assertThat(locks.obtain("a").tryLock(Duration.ZERO, Duration.ofMinutes(1))).isTrue();
-      Handle handle = locks.obtain("a").handle().orElseThrow();
-      assertThat(handle.remaining()).isLessThan(Duration.ofMinutes(1));
-      locks.renewLock("a", Duration.ofHours(1));
-      assertThat(handle.remaining()).isBetween(Duration.ofMinutes(50), Duration.ofHours(1));
-      locks.obtain("a").unlock();
-    }
+    assertThat(registry.obtain("a").tryLock(Duration.ZERO, Duration.ofMinutes(10))).isTrue();
+    Handle handle = registry.obtain("a").handle().orElseThrow();
+    assertThat(handle.remaining()).isLessThan(Duration.ofMinutes(10));
+    registry.renewLock("a", Duration.ofHours(1));
+    assertThat(handle.remaining()).isBetween(Duration.ofMinutes(50), Duration.ofHours(1));
+    registry.obtain("a").unlock();
   }
 
   @Test
