@@ -15,6 +15,11 @@
     <property name="format" value="\s+$"/>
     <property name="message" value="trailing whitespace"/>
   </module>
+  <!-- The realTime rule applies to the client's internal packages, except the classes that stand for the JVM. -->
+  <module name="SuppressionSingleFilter">
+    <property name="id" value="realTime"/>
+    <property name="files" value="^(?!.*holdfast-client.src.main.java.dev.holdfast.internal)|\W(SystemPlatform|SystemClock|ThreadTimers|Log)\.java$"/>
+  </module>
   <module name="TreeWalker">
     <module name="MethodLength">
       <property name="max" value="70"/>
@@ -22,6 +27,12 @@
     <module name="ImportControl">
       <property name="file" value="${sdk}/import-control.xml"/>
       <property name="path" value="[\\/]src[\\/]main[\\/]"/>
+    </module>
+    <module name="RegexpSinglelineJava">
+      <property name="id" value="realTime"/>
+      <property name="format" value="System(\.|::)(nanoTime|currentTimeMillis)|(Instant|Time|Date)(\.|::)now|Clock\.system|(Thread|SECONDS)\.sleep|parkNanos|awaitNanos|(await|poll|get|tryLock|tryAcquire)\(.*SECONDS\)|[nr]Timeout\(.*SECONDS|delayedExecutor|withDeadlineAfter|Deadline\.after|new Thread\(|Thread\.(of|startVirtual)|Executors\.|ThreadPoolExecutor|ThreadLocalRandom"/>
+      <property name="ignoreComments" value="true"/>
+      <property name="message" value="real time, threads and jitter must come from Platform or Timers, which tests replace"/>
     </module>
     <module name="UnusedImports"/>
     <module name="RedundantImport"/>

@@ -10,11 +10,13 @@ MVN := mvn -q -B -C -f sdk-java/pom.xml
 java-driver:
 	$(MVN) -Pdriver package -Dmaven.test.skip
 
+# Run the tests that use a simulation, or only need a server to answer.
 .PHONY: java-test
 java-test: build
 	$(MVN) test -DexcludedGroups=e2e
 
-# Run the examples and README snippets, then follow the README's install steps.
+# Run the tests that need real time, sockets, processes or garbage collection, the examples and the README snippets.
+# Then follow the README's install steps.
 .PHONY: java-e2e
 java-e2e: build
 	$(MVN) test -Dgroups=e2e

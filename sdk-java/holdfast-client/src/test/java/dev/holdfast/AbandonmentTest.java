@@ -1,63 +1,35 @@
 package dev.holdfast;
 
-import static dev.holdfast.Garbage.collectUntil;
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.Reason;
-import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.logging.Handler;
-import java.util.logging.LogRecord;
-import java.util.logging.Logger;
-import java.util.logging.StreamHandler;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.parallel.Isolated;
 
 /** HF-11.37, HF-11.38: no lock is kept that nobody can release. */
-@Timeout(60)
-@Isolated("forces garbage collection and reads the shared log")
 class AbandonmentTest {
-  private final HoldfastClient client = Holdfast.builder().endpoint(url()).ttl(Duration.ofHours(1))
-      .closeTimeout(Duration.ofHours(1)).build();
+  private final HoldfastClient client = TestServer.connect();
   private final String name = name();
   private final HoldfastLock lock = client.lock(name);
-  private final Logger logger = Logger.getLogger("dev.holdfast");
-  private final List<String> logged = new CopyOnWriteArrayList<>();
-  private final Handler recorder = new StreamHandler() {
-    @Override
-    public void publish(LogRecord r) {
-      logged.add(r.getMessage());
-    }
-  };
-
-  @BeforeEach
-  void record() {
-    logger.addHandler(recorder);
-  }
 
   @AfterEach
   void close() {
-    logger.removeHandler(recorder);
     client.closeNow();
   }
 
@@ -67,19 +39,6 @@ class AbandonmentTest {
 
   private void awaitWaiters(int count) {
     eventually(count + " requests are queued", () -> client.getLock(name).waitersTotal() == count);
-  }
-
-  /** Waits for a grant without receiving its handle. */
-  private static void awaitUnread(CompletableFuture<Handle> acquiring) {
-    eventually("the acquire ends", acquiring::isDone);
-    assertFalse(acquiring.isCompletedExceptionally(), acquiring::toString);
-  }
-
-  /** Returns the warning for a lock that is already granted. */
-  private String collect(String lockName) {
-    String prefix = "the handle of " + lockName + ",";
-    collectUntil(lockName + " is collected", () -> logged.stream().anyMatch(message -> message.startsWith(prefix)));
-    return logged.stream().filter(message -> message.startsWith(prefix)).findAny().orElseThrow();
   }
 
   @Test
@@ -103,66 +62,6 @@ class AbandonmentTest {
     Handle handle = received.get();
     work.completeExceptionally(new TimeoutException());
     assertTrue(handle.isHeld());
-  }
-
-  @Test
-  void futureThatNothingHasReadIsReleasedWhenCollected() {
-    awaitUnread(lock.acquireAsync());
-    String warning = collect(name);
-    assertTrue(warning.contains("futureThatNothingHasRead") && warning.contains("released now"), warning);
-    eventually("the lock is released", () -> !isHeld(name));
-  }
-
-  @Test
-  void droppedHandleKeepsItsLockButDoesNotDelayClose() {
-    CompletableFuture<Long> kept = lock.acquireAsync().thenApply(Handle::token);
-    kept.join();
-    collect(name);
-    assertEquals(kept.join(), client.getLock(name).holders().get(0).grant().token());
-    client.close();
-  }
-
-  @Test
-  void droppedUseOfACachedGrantIsCollected() {
-    HoldfastLock cached = lock.with(AcquireOptions.defaults().cached(true));
-    dropAHit(cached);
-    String warning = collect(name);
-    assertTrue(warning.contains("from the cache") && warning.contains("released in"), warning);
-  }
-
-  private static void dropAHit(HoldfastLock cached) {
-    long previous = 0;
-    for (Handle use = cached.acquire(); use.token() != previous; use = cached.acquire()) {
-      previous = use.token();
-      use.close(); // a slow machine can turn a hit into a miss
-    }
-  }
-
-  @Test
-  void droppedHandleKeepsTheTimeThatItPromised() {
-    long promised = lock.acquire().remaining().toSeconds();
-    long kept = Long.parseLong(collect(name).replaceAll(".*released in (\\d+) s.*", "$1"));
-    assertTrue(kept > promised - 60, kept + " of " + promised + " s");
-  }
-
-  @Test
-  void droppedLocksEndWithinTheTtlUnlessTheirLossIsObserved() throws Exception {
-    try (HoldfastClient brief = Holdfast.builder().endpoint(url()).ttl(Duration.ofSeconds(5)).build()) {
-      brief.lock(name + "/observed").acquire().lost();
-      brief.lock(name + "/dropped").acquire();
-      Thread ended = new Thread(brief.lock(name + "/view").asLock()::lock);
-      ended.start();
-      ended.join();
-      Handle blocker = client.lock(name + "/late").acquire();
-      CompletableFuture<Handle> late = brief.lock(name + "/late").acquireAsync();
-      assertThrows(TimeoutException.class, () -> late.get(1, TimeUnit.MILLISECONDS));
-      blocker.close();
-      assertTrue(collect(name + "/dropped").contains("AbandonmentTest.droppedLocksEnd"));
-      collectUntil("three locks are released", () ->
-          late.isCancelled() && !isHeld(name + "/dropped") && !isHeld(name + "/view") && !isHeld(name + "/late"));
-      assertTrue(isHeld(name + "/observed"));
-      brief.closeNow();
-    }
   }
 
   @Test
@@ -223,6 +122,6 @@ class AbandonmentTest {
       }
       election.resign();
     }
-    assertTrue(lock.acquire(Duration.ofSeconds(20)).isHeld());
+    assertTrue(lock.acquire(HANG_LIMIT).isHeld());
   }
 }

@@ -1,10 +1,10 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -38,7 +38,7 @@ class AsyncTest {
 
   @BeforeAll
   static void open() {
-    client = Holdfast.connect(url());
+    client = TestServer.connect();
   }
 
   @AfterAll
@@ -47,7 +47,7 @@ class AsyncTest {
   }
 
   private static <T> T await(CompletableFuture<T> f) throws Exception {
-    return f.get(30, TimeUnit.SECONDS);
+    return f.get();
   }
 
   private static Throwable failure(CompletableFuture<?> f) {
@@ -60,7 +60,7 @@ class AsyncTest {
     Handle handle = await(client.lock(name).acquireAsync());
     assertTrue(handle.isHeld());
     assertTrue(await(client.lock(name).tryAcquireAsync()).isEmpty(), "another owner");
-    CompletableFuture<Handle> waiting = client.lock(name).acquireAsync(Duration.ofSeconds(20));
+    CompletableFuture<Handle> waiting = client.lock(name).acquireAsync(HANG_LIMIT);
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     assertFalse(waiting.isDone());
     await(handle.releaseAsync());
@@ -162,7 +162,7 @@ class AsyncTest {
   void convertAndRenew() throws Exception {
     String name = name();
     Handle one = await(client.lock(name).shared().acquireAsync(
-        AcquireOptions.defaults().lease(Duration.ofSeconds(30))));
+        AcquireOptions.defaults().lease(TestServer.TTL)));
     Handle two = await(client.lock(name).shared().acquireAsync());
     ConvertOptions none = ConvertOptions.defaults();
     CompletableFuture<Void> first = one.convertAsync(name, Mode.EXCLUSIVE, none);
@@ -298,33 +298,9 @@ class AsyncTest {
     assertEquals(Optional.empty(), await(election.leaderAsync()));
   }
 
-  /** HF-11.1: a session with a 3 s TTL survives 500 concurrent waits. */
-  @Test
-  void manyWaitsDoNotDelayRenewal() throws Exception {
-    String name = name();
-    try (HoldfastClient many =
-        Holdfast.builder().endpoint(url()).ttl(Duration.ofSeconds(3)).build()) {
-      Handle held = await(many.lock(name).acquireAsync());
-      List<CompletableFuture<Handle>> waits = new ArrayList<>();
-      for (int i = 0; i < 500; i++) {
-        waits.add(many.lock(name).acquireAsync());
-      }
-      eventually("all requests are queued", () -> client.getLock(name).waitersTotal() == 500);
-      long startedAt = System.nanoTime();
-      while (System.nanoTime() - startedAt < TimeUnit.SECONDS.toNanos(6)) {
-        client.getLock(name, true);
-        TimeUnit.MILLISECONDS.sleep(50);
-      }
-      held.check();
-      waits.forEach(w -> w.cancel(true));
-      eventually("queue is empty", () -> client.getLock(name).waitersTotal() == 0);
-      held.release();
-    }
-  }
-
   @Test
   void futuresCompleteOnConfiguredExecutor() throws Exception {
-    try (HoldfastClient own = Holdfast.builder().endpoint(url())
+    try (HoldfastClient own = TestServer.builder()
         .executor(task -> new Thread(task, "mine").start()).build()) {
       String thread = await(own.lock(name()).acquireAsync().thenApply(h -> {
         h.releaseAsync();

@@ -1,10 +1,10 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -15,7 +15,6 @@ import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.errors.UnavailableException;
 import dev.holdfast.errors.WaitLimitException;
 import java.io.IOException;
 import java.time.Duration;
@@ -26,10 +25,8 @@ import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -43,8 +40,8 @@ class BlockingTest {
 
   @BeforeAll
   static void open() {
-    client = Holdfast.connect(url());
-    other = Holdfast.connect(url());
+    client = TestServer.connect();
+    other = TestServer.connect();
   }
 
   @AfterAll
@@ -63,7 +60,7 @@ class BlockingTest {
   }
 
   private static <T> T await(FutureTask<T> task) throws Exception {
-    return task.get(30, TimeUnit.SECONDS);
+    return task.get();
   }
 
   @Test
@@ -75,7 +72,7 @@ class BlockingTest {
     assertTrue(handle.token() > 0);
     assertEquals(name, handle.name());
     assertEquals(client.sessionId(), handle.sessionId());
-    assertTrue(handle.remaining().compareTo(Duration.ofSeconds(20)) > 0);
+    assertTrue(handle.remaining().compareTo(TestServer.TTL.dividedBy(2)) > 0);
     assertTrue(other.lock(name).tryAcquire().isEmpty());
     handle.release();
     handle.release();
@@ -103,41 +100,6 @@ class BlockingTest {
   }
 
   @Test
-  void releaseGrantsNextWaiter() throws Exception {
-    String name = name();
-    Handle handle = client.lock(name).acquire();
-    FutureTask<Long> waiting = spawn(() -> {
-      try (Handle h = other.lock(name).acquire(Duration.ofSeconds(20))) {
-        return h.token();
-      }
-    });
-    eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
-    handle.release();
-    assertTrue(await(waiting) > handle.token());
-  }
-
-  @Test
-  void higherPriorityIsGrantedFirst() throws Exception {
-    String name = name();
-    List<String> order = new CopyOnWriteArrayList<>();
-    Handle handle = client.lock(name).acquire();
-    FutureTask<Boolean> low = spawn(() -> take(name, 0, order, "low"));
-    eventually("low waits", () -> client.getLock(name).waitersTotal() == 1);
-    FutureTask<Boolean> high = spawn(() -> take(name, 9, order, "high"));
-    eventually("both wait", () -> client.getLock(name).waitersTotal() == 2);
-    handle.release();
-    assertTrue(await(low) && await(high));
-    assertEquals(List.of("high", "low"), order);
-  }
-
-  private static boolean take(String name, int priority, List<String> order, String label) {
-    try (Handle h = other.lock(name).acquire(DEFAULTS.priority(priority))) {
-      order.add(label);
-      return h.isHeld();
-    }
-  }
-
-  @Test
   void interruptionCancelsTheWait() throws Exception {
     String name = name();
     Handle handle = client.lock(name).acquire();
@@ -154,9 +116,9 @@ class BlockingTest {
     waiting.start();
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     waiting.interrupt();
-    Throwable e = (Throwable) outcome.poll(20, TimeUnit.SECONDS);
+    Throwable e = (Throwable) outcome.take();
     assertReason(Reason.CANCELLED, e);
-    assertEquals(true, outcome.poll(20, TimeUnit.SECONDS));
+    assertEquals(true, outcome.take());
     eventually("the wait has ended", () -> client.getLock(name).waitersTotal() == 0);
     handle.release();
   }
@@ -231,50 +193,27 @@ class BlockingTest {
     several.release();
   }
 
-  @Test
-  void multiClaimLockBlocksAncestor() {
-    String name = name();
-    try (Handle both = client.lockAll(client.lock(name + "/a"), client.lock(name + "/b").shared())
-        .acquire()) {
-      assertEquals(2, both.claims().size());
-      assertTrue(other.lock(name).tryAcquire().isEmpty());
-      other.lock(name + "/b").shared().tryAcquire().orElseThrow().release();
-      other.lock(name + "0").tryAcquire().orElseThrow().release();
-    }
+  private static void revoke(Handle handle) {
+    client.admin().revokeGrant(handle.ref(), "");
+    handle.lost().toCompletableFuture().join();
   }
 
   @Test
-  void leaseEndsUnlessItIsRenewed() throws Exception {
-    String name = name();
-    AcquireOptions options = DEFAULTS.lease(Duration.ofMillis(800));
-    Handle handle = client.lock(name).acquire(options);
-    BlockingQueue<LostReason> lost = new ArrayBlockingQueue<>(1);
-    handle.lost().thenAccept(lost::add);
-    long startedAt = System.nanoTime();
-    while (System.nanoTime() - startedAt < TimeUnit.MILLISECONDS.toNanos(1500)) {
-      handle.renew();
-    }
-    handle.check();
-    assertEquals(LostReason.EXPIRED, lost.poll(20, TimeUnit.SECONDS));
+  void onlyTheFirstCloseReportsALoss() {
+    Handle handle = client.lock(name()).acquire();
+    revoke(handle);
     assertThrows(LostException.class, handle::check);
     assertThrows(LostException.class, handle::renew);
-    LostException thrown = assertThrows(LostException.class, handle::close);
-    assertEquals(handle.token(), thrown.token());
-    handle.close(); // only the first close reports the loss
-    try (Handle again = client.lock(name).acquire(Duration.ofSeconds(20))) {
-      again.check(); // the session survives the loss of one grant
-    }
-    Handle bounded = client.lock(name).acquire(DEFAULTS.maxHold(Duration.ofMillis(300)));
-    assertEquals(LostReason.EXPIRED,
-        bounded.lost().toCompletableFuture().get(20, TimeUnit.SECONDS));
+    assertEquals(handle.token(), assertThrows(LostException.class, handle::close).token());
+    handle.close();
   }
 
   @Test
   void lossIsSuppressedWhenBodyThrows() {
     String name = name();
     IllegalStateException e = assertThrows(IllegalStateException.class, () -> {
-      try (Handle handle = client.lock(name).acquire(DEFAULTS.maxHold(Duration.ofMillis(100)))) {
-        eventually("lock is lost", () -> !handle.isHeld());
+      try (Handle handle = client.lock(name).acquire()) {
+        revoke(handle);
         throw new IllegalStateException("mine");
       }
     });
@@ -288,13 +227,13 @@ class BlockingTest {
         Duration.ofMillis(200)));
     assertEquals("m", client.getLock(name).holders().get(0).metadata());
     client.admin().revokeGrant(handle.ref(), "why not");
-    assertEquals(LostReason.REVOKED, handle.lost().toCompletableFuture().get(20, TimeUnit.SECONDS));
+    assertEquals(LostReason.REVOKED, handle.lost().toCompletableFuture().get());
     assertEquals("why not", assertThrows(LostException.class, handle::check).detail());
     assertFails(Reason.NOT_HOLDER,
         () -> client.admin().revokeGrant(handle.ref(), ""));
 
-    try (HoldfastClient doomed = Holdfast.connect(url())) {
-      Handle held = client.lock(name).acquire(Duration.ofSeconds(20));
+    try (HoldfastClient doomed = TestServer.connect()) {
+      Handle held = client.lock(name).acquire(HANG_LIMIT);
       FutureTask<Handle> waiting = spawn(() -> doomed.lock(name).acquire());
       eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       client.admin().revokeSession(doomed.sessionId(), "over");
@@ -302,7 +241,7 @@ class BlockingTest {
       assertTrue(e instanceof HoldfastException known
           && Set.of(Reason.REVOKED, Reason.SESSION_EXPIRED).contains(known.reason()), e.toString());
       held.release();
-      try (Handle again = doomed.lock(name).acquire(Duration.ofSeconds(20))) {
+      try (Handle again = doomed.lock(name).acquire(HANG_LIMIT)) {
         again.check(); // with a new session
       }
     }
@@ -328,7 +267,7 @@ class BlockingTest {
     runs.incrementAndGet();
     c.lock(first).acquire();
     both.countDown();
-    assertTrue(both.await(20, TimeUnit.SECONDS));
+    both.await();
     return c.lock(second).acquire().isHeld();
   }
 
@@ -371,23 +310,11 @@ class BlockingTest {
         () -> client.lockAll(new HoldfastLock[0]).acquire());
   }
 
-  @Test
-  void namespacesAreIsolated() {
-    String name = name();
-    try (HoldfastClient apart = Holdfast.builder().endpoint(url()).namespace("apart")
-            .metadata("apart").build();
-        Handle here = client.lock(name).acquire();
-        Handle there = apart.lock(name).acquire()) {
-      assertTrue(here.isHeld() && there.isHeld());
-      assertEquals("apart", apart.listSessions().findFirst().orElseThrow().metadata());
-    }
-  }
-
   /** HF-11.9. */
   @Test
   void closeNowReleasesLocksAndFailsPendingCalls() throws Exception {
     String name = name();
-    HoldfastClient closed = Holdfast.connect(url());
+    HoldfastClient closed = TestServer.connect();
     Handle handle = closed.lock(name).acquire();
     FutureTask<Handle> waiting = spawn(() -> closed.lock(name).acquire());
     FutureTask<Object> watching = spawn(() -> closed.election(name + "/nobody").observe().next());
@@ -395,7 +322,7 @@ class BlockingTest {
     CompletableFuture<LostReason> lost = handle.lost().toCompletableFuture();
     closed.closeNow();
     closed.close();
-    assertEquals(LostReason.CLOSED, lost.get(20, TimeUnit.SECONDS));
+    assertEquals(LostReason.CLOSED, lost.get());
     assertEquals(0, client.getLock(name).holdersTotal() + client.getLock(name).waitersTotal());
     assertReason(Reason.CLOSED,
         assertThrows(Exception.class, () -> await(waiting)).getCause());
@@ -409,7 +336,7 @@ class BlockingTest {
   @Test
   void callsRacingWithCloseFail() throws Exception {
     for (int round = 0; round < 20; round++) {
-      HoldfastClient closed = Holdfast.connect(url());
+      HoldfastClient closed = TestServer.connect();
       List<FutureTask<Boolean>> readers = new ArrayList<>();
       for (int i = 0; i < 4; i++) {
         boolean reads = i % 2 == 0;
@@ -432,17 +359,6 @@ class BlockingTest {
       for (FutureTask<Boolean> reader : readers) {
         assertTrue(await(reader));
       }
-    }
-  }
-
-  @Test
-  void unreachableServerFailsAfterCallTimeout() {
-    try (HoldfastClient unreachable = Holdfast.builder().endpoint("127.0.0.1:1")
-        .callTimeout(Duration.ofMillis(700)).build()) {
-      long startedAt = System.nanoTime();
-      assertThrows(UnavailableException.class, () -> unreachable.lock("a").acquire());
-      assertThrows(UnavailableException.class, () -> unreachable.getLock("a"));
-      assertTrue(System.nanoTime() - startedAt >= TimeUnit.MILLISECONDS.toNanos(1400));
     }
   }
 }

@@ -3,7 +3,6 @@ package dev.holdfast;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -20,17 +19,15 @@ import java.util.concurrent.locks.Lock;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Isolated;
 
 /** HF-5.4, HF-11.5: child scopes, against a real node. The conformance area "scopes" has the cross-language cases. */
-@Timeout(60)
 @Isolated("needs idle common pool workers for its parallel stream")
 class ChildScopeTest {
   private static final AcquireOptions DEFAULTS = AcquireOptions.defaults();
   private static final AcquireOptions NO_WAIT = DEFAULTS.waitLimit(Duration.ZERO);
 
-  private final HoldfastClient client = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.connect();
   private final String name = name();
   private final HoldfastLock lock = client.lock(name);
   private final HoldfastLock below = client.lock(name + "/1");
@@ -118,7 +115,7 @@ class ChildScopeTest {
 
   @Test
   void inheritedTokenIsBoundedByParentUntilItsRelease() {
-    Duration lease = Duration.ofSeconds(10);
+    Duration lease = Duration.ofMinutes(30);
     Handle job = lock.acquire(DEFAULTS.lease(lease));
     Handle child = lock.acquire(NO_WAIT.parent(job));
     assertTrue(child.remaining().compareTo(lease) < 0);
@@ -129,7 +126,7 @@ class ChildScopeTest {
   @Test
   void invalidParentIsRejected() {
     AcquireOptions child = NO_WAIT.parent(lock.acquire());
-    try (HoldfastClient other = Holdfast.connect(url())) {
+    try (HoldfastClient other = TestServer.connect()) {
       for (Runnable call : List.<Runnable>of(() -> other.lock(name).acquire(child),
           () -> lock.acquire(child.owner(client.newOwner())))) {
         assertEquals("parent", assertThrows(InvalidArgumentException.class, call::run).field());

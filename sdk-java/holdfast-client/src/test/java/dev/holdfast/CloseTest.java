@@ -16,27 +16,21 @@ import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.api.ClientImpl;
 import dev.holdfast.internal.common.Config;
-import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-/** HF-11.9: closing a client, and exiting the JVM, never release a lock whose work may be running. */
-@Timeout(120)
+/** HF-11.9: closing a client never releases a lock whose work may be running. */
 class CloseTest {
-  private final HoldfastClient client = Holdfast.builder().endpoint(url()).closeTimeout(Duration.ofHours(1)).build();
-  private final HoldfastClient observer = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.builder().closeTimeout(Duration.ofHours(1)).build();
+  private final HoldfastClient observer = TestServer.connect();
   private final String name = name();
   private final HoldfastLock lock = client.lock(name);
 
@@ -94,7 +88,7 @@ class CloseTest {
       closed.complete(null);
       return closed;
     }));
-    closed.get(20, TimeUnit.SECONDS);
+    closed.get();
     assertTrue(isHeld(name));
   }
 
@@ -117,10 +111,10 @@ class CloseTest {
         client.close();
       }
     });
-    stopped.get(20, TimeUnit.SECONDS);
+    stopped.get();
     client.lock(name()).acquire().close();
     work.close();
-    assertTrue(closed.get(20, TimeUnit.SECONDS), "the task is interrupted once close has returned");
+    assertTrue(closed.get(), "the task is interrupted once close has returned");
     assertFalse(isHeld(work.name()));
     assertTrue(isHeld(name + "/parts/0"));
   }
@@ -138,179 +132,14 @@ class CloseTest {
   @Test
   void idleClientOpensANewSessionAfterAPause() {
     AtomicLong paused = new AtomicLong();
-    Config config = new Config();
-    config.endpoints.add(url());
-    config.clock = () -> System.nanoTime() + paused.get();
+    Config config = TestServer.config(url());
+    config.clock = paused::get;
     try (HoldfastClient frozen = new ClientImpl(config)) {
       long before = frozen.sessionId();
-      paused.set(TimeUnit.MINUTES.toNanos(1));
+      paused.set(2 * TestServer.TTL.toNanos());
       try (Handle handle = frozen.lock(name).acquire()) {
         assertNotEquals(before, handle.sessionId());
       }
     }
-  }
-
-  /** Takes locks below the name {@code args[1]}, and then ends as {@code args[2]} says. */
-  static final class Program {
-    private Program() {}
-
-    public static void main(String[] args) throws Exception {
-      HoldfastClient client = Holdfast.builder().endpoint(args[0]).closeTimeout(Duration.ofHours(1)).build();
-      CountDownLatch exiting = new CountDownLatch(1);
-      Runtime.getRuntime().addShutdownHook(new Thread(exiting::countDown));
-      Handle main = client.lock(args[1] + "/main").acquire();
-      client.election(args[1] + "-leader").campaign("for life").lost();
-      Thread ended = new Thread(() -> client.lock(args[1] + "-abandoned").acquire().lost());
-      ended.start();
-      ended.join();
-      if (args[2].equals("alone")) {
-        client.lock(args[1] + "/async").acquireAsync().join().lost();
-        client.lock(args[1] + "/idle").acquire(AcquireOptions.defaults().cached(true).transferable()).close();
-        System.out.println("started");
-        return;
-      }
-      CountDownLatch started = new CountDownLatch(1);
-      Thread worker = new Thread(new FutureTask<>(() -> {
-        try (Handle work = client.lock(args[1] + "/worker").acquire()) {
-          started.countDown();
-          exiting.await();
-          System.out.println("exiting");
-          System.in.read();
-          client.lock(args[1] + "/late").acquire(AcquireOptions.defaults().transferable()).close();
-          return work.isHeld();
-        }
-      }));
-      worker.setDaemon(args[2].equals("return"));
-      worker.start();
-      started.await();
-      System.out.println("started");
-      if (args[2].equals("exit")) {
-        System.exit(0);
-      } else if (args[2].equals("callback")) {
-        main.close();
-        client.lock(args[1] + "-async").acquireAsync().thenRunAsync(() -> System.exit(0), task -> {
-          Thread daemon = new Thread(task);
-          daemon.setDaemon(true);
-          daemon.start();
-        }).join();
-      } else if (args[2].equals("signal")) {
-        worker.join();
-        main.close();
-      }
-    }
-  }
-
-  /** Calls {@code System.exit} under the lock {@code args[1]}, at the point that {@code args[2]} names. */
-  static final class ExitingProgram {
-    private ExitingProgram() {}
-
-    /** Exits while another thread is in the program's code, so that the hook cannot release all locks. */
-    private static CompletableFuture<Void> exitUnder(Handle handle) {
-      CompletableFuture<Void> running = new CompletableFuture<>();
-      Thread.ofPlatform().daemon().start(() -> {
-        running.complete(null);
-        new CompletableFuture<>().join();
-      });
-      running.join();
-      handle.check();
-      System.exit(3);
-      return running;
-    }
-
-    public static void main(String[] args) throws Exception {
-      HoldfastClient client = Holdfast.builder().endpoint(args[0]).closeTimeout(Duration.ofHours(1)).build();
-      HoldfastLock lock = client.lock(args[1]);
-      System.out.println("started");
-      switch (args[2]) {
-        case "closeNow" -> {
-          lock.acquire().lost().thenRun(() -> System.exit(3));
-          client.closeNow();
-          new CountDownLatch(1).await();
-        }
-        case "lead" -> client.election(args[1]).lead("one", ExitingProgram::exitUnder);
-        case "group" -> client.group(args[1], 1).run((partition, handle) -> exitUnder(handle));
-        case "block" -> lock.withLockAsync(ExitingProgram::exitUnder).join();
-        case "shared" -> lock.withLockAsync(handle -> {
-          CompletableFuture.runAsync(handle::check, task -> new Thread(task).start()).join();
-          return exitUnder(handle);
-        }).join();
-        default -> throw new IllegalArgumentException(args[2]);
-      }
-    }
-  }
-
-  private Process start(String ending) throws IOException {
-    return start(Program.class, ending);
-  }
-
-  private Process start(Class<?> program, String ending) throws IOException {
-    Process process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-        "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path"),
-        program.getName(), url(), name, ending).redirectError(ProcessBuilder.Redirect.DISCARD).start();
-    process.onExit().orTimeout(100, TimeUnit.SECONDS).whenComplete((ended, e) -> process.destroyForcibly());
-    assertEquals("started", process.inputReader().readLine());
-    return process;
-  }
-
-  @Test
-  void finishedProgramReleasesItsLocksExceptThoseOfDaemons() throws Exception {
-    assertEquals(0, start("return").waitFor());
-    assertEquals(List.of(false, true, true),
-        List.of(isHeld(name + "/main"), isHeld(name + "/worker"), isHeld(name + "-leader")));
-  }
-
-  @Test
-  void programWithNoRunningThreadReleasesAllItsLocks() throws Exception {
-    assertEquals(0, start("alone").waitFor());
-    assertFalse(isHeld(name) || isHeld(name + "-leader") || isHeld(name + "-abandoned"));
-  }
-
-  @Test
-  void exitReleasesTheLocksOfItsCallerAndWaitsForWorkers() throws Exception {
-    Process process = start("exit");
-    eventually("the caller's lock is released", () -> !isHeld(name + "/main"));
-    assertTrue(isHeld(name + "/worker"));
-    process.getOutputStream().close();
-    assertEquals(0, process.waitFor());
-    assertFalse(isHeld(name));
-  }
-
-  @Test
-  void exitFromACallbackDoesNotWaitForItsHandle() throws Exception {
-    Process process = start("callback");
-    process.getOutputStream().close();
-    assertEquals(0, process.waitFor());
-  }
-
-  @Test
-  void signalWaitsForAllWork() throws Exception {
-    Process process = start("signal");
-    process.toHandle().destroy();
-    assertEquals("exiting", process.inputReader().readLine());
-    assertTrue(isHeld(name + "/main") && isHeld(name + "/worker"));
-    process.getOutputStream().close();
-    assertEquals(128 + 15, process.waitFor());
-    assertFalse(isHeld(name));
-    assertTrue(isHeld(name + "-leader") && isHeld(name + "-abandoned"));
-  }
-
-  @Test
-  void exitDuringCloseNowStillReleases() throws Exception {
-    assertEquals(3, start(ExitingProgram.class, "closeNow").waitFor());
-    assertFalse(isHeld(name));
-  }
-
-  @Test
-  void exitReleasesTheBlocksOfItsCaller() throws Exception {
-    for (String ending : List.of("lead", "group", "block")) {
-      assertEquals(3, start(ExitingProgram.class, ending).waitFor(), ending);
-      assertFalse(isHeld(name), ending);
-    }
-  }
-
-  @Test
-  void exitKeepsABlockWhoseHandleAnotherThreadHasUsed() throws Exception {
-    assertEquals(3, start(ExitingProgram.class, "shared").waitFor());
-    assertTrue(isHeld(name));
   }
 }

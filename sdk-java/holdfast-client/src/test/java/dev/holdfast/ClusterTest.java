@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -17,14 +18,15 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
 /** Tests failover and resource cleanup against a real three-node cluster. */
+@Tag("e2e")
 @Isolated("counts all threads and sockets of the JVM")
 class ClusterTest {
   private Server cluster;
@@ -40,7 +42,7 @@ class ClusterTest {
   }
 
   private HoldfastClient connect() {
-    return Holdfast.connect(cluster.urls().toArray(new String[0]));
+    return TestServer.realTime(cluster.urls().toArray(new String[0])).build();
   }
 
   /** Sends SIGKILL to a node. */
@@ -74,7 +76,7 @@ class ClusterTest {
       assertEquals(held.token(), c.getLock("a").holders().get(0).grant().token());
       assertEquals(1, c.getLock("a").waitersTotal());
       held.release();
-      assertTrue(waiting.get(30, TimeUnit.SECONDS) > held.token());
+      assertTrue(waiting.get() > held.token());
     }
   }
 
@@ -83,12 +85,12 @@ class ClusterTest {
     try (HoldfastClient c = connect()) {
       String leader = leaderOf(c);
       String follower = cluster.urls().stream().filter(u -> !u.equals(leader)).findFirst().get();
-      try (HoldfastClient one = Holdfast.connect(follower)) {
+      try (HoldfastClient one = TestServer.realTime(follower).build()) {
         try (Handle h = one.lock("x").acquire()) {
           h.check();
         }
         kill(follower); // the client's only configured endpoint
-        try (Handle h = one.lock("x").acquire(Duration.ofSeconds(20))) {
+        try (Handle h = one.lock("x").acquire(HANG_LIMIT)) {
           h.check();
         }
       }
@@ -120,7 +122,7 @@ class ClusterTest {
       eventually("the loops run", () -> seen.size() > 20);
       kill(leader);
       for (FutureTask<Boolean> loop : loops) {
-        assertTrue(loop.get(60, TimeUnit.SECONDS));
+        assertTrue(loop.get());
       }
       tokens.addAll(seen);
       assertEquals(320, tokens.size());

@@ -1,8 +1,8 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -16,7 +16,6 @@ import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** Tests operator controls, permit counts and declaration scopes against a real server. */
@@ -25,14 +24,14 @@ class ControlsTest {
 
   @Test
   void operatorDrainsAndReopensPrefix() throws Exception {
-    try (HoldfastClient client = Holdfast.builder().endpoints(url()).namespace("controls").build()) {
+    try (HoldfastClient client = TestServer.builder().namespace("controls").build()) {
       Admin admin = client.admin();
       HoldfastLock lock = client.lock("jobs/report");
       Handle handle = lock.acquire(HOURLY);
       admin.freeze("jobs", "migration");
       assertEquals(List.of("migration"), admin.freezes().stream().map(Freeze::reason).toList());
       admin.requestRelease(handle.ref(), "drain", Duration.ofMinutes(90));
-      ReleaseRequest request = handle.releaseRequested().toCompletableFuture().get(30, TimeUnit.SECONDS);
+      ReleaseRequest request = handle.releaseRequested().toCompletableFuture().get();
       assertEquals("drain", request.reason());
       assertEquals(1, request.revokeIn().orElseThrow().toHours());
       handle.release();
@@ -46,19 +45,19 @@ class ControlsTest {
   @Test
   void futureCancelledAfterItsGrantWaivesMinimumHold() throws Exception {
     BlockingQueue<Runnable> callbacks = new LinkedBlockingQueue<>();
-    try (HoldfastClient client = Holdfast.builder().endpoints(url()).executor(callbacks::add).build()) {
+    try (HoldfastClient client = TestServer.builder().executor(callbacks::add).build()) {
       HoldfastLock lock = client.lock(name());
       CompletableFuture<Handle> acquiring = lock.acquireAsync(HOURLY);
-      Runnable delivery = callbacks.poll(30, TimeUnit.SECONDS);
+      Runnable delivery = callbacks.take();
       assertTrue(acquiring.cancel(false));
       delivery.run();
-      assertTrue(lock.acquire(AcquireOptions.defaults().waitLimit(Duration.ofSeconds(30))).isHeld());
+      assertTrue(lock.acquire(AcquireOptions.defaults().waitLimit(HANG_LIMIT)).isHeld());
     }
   }
 
   @Test
   void rejectsInvalidPermitCounts() {
-    try (HoldfastClient client = Holdfast.connect(url())) {
+    try (HoldfastClient client = TestServer.connect()) {
       assertThrows(InvalidArgumentException.class, () -> client.semaphore("pool", HoldfastClient.POLICY_PERMITS, 0));
       assertThrows(InvalidArgumentException.class, () -> client.semaphore("pool", -1));
     }
@@ -66,7 +65,7 @@ class ControlsTest {
 
   @Test
   void outerDeclarationAppliesUntilItsTaskEnds() {
-    try (HoldfastClient client = Holdfast.connect(url())) {
+    try (HoldfastClient client = TestServer.connect()) {
       HoldfastLock inner = client.lock(name());
       assertFails(Reason.DECLARATION_VIOLATED,
           () -> client.declare(client.lock(name())).run(() -> client.declare(inner).run(inner::acquire)));

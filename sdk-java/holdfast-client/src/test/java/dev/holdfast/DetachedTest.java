@@ -1,9 +1,9 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.DETACHED;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -12,23 +12,22 @@ import dev.holdfast.info.DetachedGrant;
 import dev.holdfast.info.SessionInfo;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** Tests detached grants against a real server. */
 class DetachedTest {
-  private static final DetachedOptions TRY = DetachedOptions.defaults().waitLimit(Duration.ZERO);
+  private static final DetachedOptions TRY = DETACHED.waitLimit(Duration.ZERO);
 
   @Test
   void grantOutlivesClient() {
     String name = name();
     DetachedOptions options =
-        DetachedOptions.defaults().nonce(name).ttl(Duration.ofMinutes(1));
+        DetachedOptions.defaults().nonce(name).ttl(Duration.ofMinutes(30));
     DetachedGrant grant;
-    try (HoldfastClient first = Holdfast.connect(url())) {
+    try (HoldfastClient first = TestServer.connect()) {
       grant = first.acquireDetached(first.lock(name), options);
     }
-    try (HoldfastClient second = Holdfast.connect(url())) {
+    try (HoldfastClient second = TestServer.connect()) {
       DetachedGrant again = second.acquireDetached(second.lock(name), options);
       assertEquals(grant.grant().id(), again.grant().id(), "the same nonce is the same request");
       assertEquals(grant.grant().token(), again.grant().token());
@@ -36,7 +35,7 @@ class DetachedTest {
       SessionInfo session = second.listSessions().filter(s -> s.id() == grant.sessionId())
           .findFirst().orElseThrow();
       assertTrue(session.implicit());
-      assertEquals(Duration.ofMinutes(1), session.ttl());
+      assertEquals(Duration.ofMinutes(30), session.ttl());
       assertEquals(grant.grant().id(), second.renewDetached(grant.ref()).grant().id());
       assertEquals(0, second.releaseDetached(grant.ref()));
       assertEquals(0, second.getLock(name).holdersTotal());
@@ -49,10 +48,10 @@ class DetachedTest {
   /** HF-5.3. */
   @Test
   void wrongReferenceDoesNotReachAGrant() {
-    try (HoldfastClient a = Holdfast.builder().endpoints(url()).namespace("team-a").build();
-        HoldfastClient b = Holdfast.builder().endpoints(url()).namespace("team-b").build()) {
-      DetachedGrant theirs = a.acquireDetached(a.lock(name()), DetachedOptions.defaults());
-      DetachedGrant own = a.acquireDetached(a.lock(name()), DetachedOptions.defaults());
+    try (HoldfastClient a = TestServer.builder().namespace("team-a").build();
+        HoldfastClient b = TestServer.builder().namespace("team-b").build()) {
+      DetachedGrant theirs = a.acquireDetached(a.lock(name()), DETACHED);
+      DetachedGrant own = a.acquireDetached(a.lock(name()), DETACHED);
       long id = theirs.grant().id();
       assertEquals(own.grant().id() + "-" + own.sessionId(), a.renewDetached(own.ref()).ref());
       assertRejected(a, Long.toString(id), Reason.INVALID_ARGUMENT);
@@ -77,9 +76,9 @@ class DetachedTest {
   @Test
   void asyncAcquireWaitsAndIsCancelled() throws Exception {
     String name = name();
-    try (HoldfastClient client = Holdfast.connect(url())) {
-      DetachedOptions options = DetachedOptions.defaults();
-      DetachedGrant grant = client.acquireDetachedAsync(client.lock(name), options).get(20, TimeUnit.SECONDS);
+    try (HoldfastClient client = TestServer.connect()) {
+      DetachedOptions options = DETACHED;
+      DetachedGrant grant = client.acquireDetachedAsync(client.lock(name), options).get();
       CompletableFuture<DetachedGrant> unwanted = client.acquireDetachedAsync(client.lock(name), options);
       eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
       unwanted.cancel(true);
@@ -89,16 +88,16 @@ class DetachedTest {
       long id = grant.grant().id();
       assertEquals(id, client.renewDetached(grant.ref()).grant().id());
       assertEquals(0, client.releaseDetached(grant.ref()));
-      assertTrue(next.get(20, TimeUnit.SECONDS).grant().token() > grant.grant().token());
+      assertTrue(next.get().grant().token() > grant.grant().token());
     }
   }
 
   @Test
   void closedClientRejectsCalls() {
-    HoldfastClient client = Holdfast.connect(url());
+    HoldfastClient client = TestServer.connect();
     client.close();
     assertFails(Reason.CLOSED, () -> client.renewDetached("7-9"));
-    assertFails(Reason.CLOSED, () -> client.acquireDetached(client.lock(name()), DetachedOptions.defaults()));
+    assertFails(Reason.CLOSED, () -> client.acquireDetached(client.lock(name()), DETACHED));
     assertFails(Reason.CLOSED, () -> client.releaseDetached("7-9"));
   }
 }

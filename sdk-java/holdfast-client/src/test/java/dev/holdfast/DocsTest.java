@@ -12,7 +12,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -105,8 +104,7 @@ class DocsTest {
     File errors = dir.resolve(name + ".err").toFile();
     Process process = program.redirectError(errors).start();
     String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-    assertTrue(process.waitFor(60, TimeUnit.SECONDS));
-    assertEquals(0, process.exitValue(), () -> {
+    assertEquals(0, process.waitFor(), () -> {
       try {
         return Files.readString(errors.toPath());
       } catch (IOException e) {

@@ -1,10 +1,10 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -20,15 +20,14 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests {@code lead}, observers, {@code proclaim} and {@code candidates} against a real server. */
 class ElectionTest {
-  private final HoldfastClient client = Holdfast.connect(url());
-  private final HoldfastClient other = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.connect();
+  private final HoldfastClient other = TestServer.connect();
   private final String name = name();
   private final Election election = client.election(name);
   private final BlockingQueue<Handle> terms = new LinkedBlockingQueue<>();
@@ -50,11 +49,11 @@ class ElectionTest {
   }
 
   private Handle nextTerm() throws InterruptedException {
-    return terms.poll(20, TimeUnit.SECONDS);
+    return terms.take();
   }
 
   private static Leader next(Watch<Leader> leaders) {
-    return leaders.next(Duration.ofSeconds(20)).orElseThrow();
+    return leaders.next(HANG_LIMIT).orElseThrow();
   }
 
   @Test
@@ -68,7 +67,7 @@ class ElectionTest {
     election.close();
     assertEquals(1, stoppedWhileHeld.get());
     assertTrue(election.leader().isEmpty());
-    leading.get(20, TimeUnit.SECONDS);
+    leading.get();
     assertFails(Reason.CLOSED, () -> election.lead("late", this::serve));
   }
 
@@ -126,7 +125,6 @@ class ElectionTest {
   void observerSeesVacanciesButNotInAHandover() throws Exception {
     Election rival = other.election(name);
     try (Watch<Leader> leaders = rival.observe()) {
-      assertTrue(leaders.next(Duration.ofMillis(200)).isEmpty(), "no vacancy before the first leader");
       election.campaign("one");
       assertFalse(next(leaders).vacant());
       CompletableFuture<Handle> second = rival.campaignAsync("two");

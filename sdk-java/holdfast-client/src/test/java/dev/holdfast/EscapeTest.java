@@ -3,7 +3,6 @@ package dev.holdfast;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -26,7 +25,7 @@ import org.junit.jupiter.api.Test;
 
 /** HF-11.36: work does not escape its lock through a lazy result or an unstable name. */
 class EscapeTest {
-  private final HoldfastClient client = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.connect();
   private final String name = name();
   private final HoldfastLock lock = client.lock(name);
 

@@ -19,15 +19,16 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests partition groups against a real server. */
+@Tag("e2e")
 class GroupTest {
-  private final HoldfastClient client = Holdfast.connect(url());
-  private final HoldfastClient other = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.realTime(url()).build();
+  private final HoldfastClient other = TestServer.realTime(url()).build();
   private final String name = name();
   private final Map<Integer, Owned> working = new ConcurrentHashMap<>();
   private final AtomicInteger starts = new AtomicInteger();
@@ -71,7 +72,7 @@ class GroupTest {
     awaitShare("a", 4);
     assertEquals(10, starts.get());
     first.close();
-    running.get(20, TimeUnit.SECONDS);
+    running.get();
     awaitShare("b", 7);
     assertEquals(14, starts.get());
     assertEquals(0, overlaps.get());

@@ -2,7 +2,6 @@ package dev.holdfast;
 
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -21,12 +20,10 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** HF-11.9: an exception at any step of an acquire leaves neither a request nor a grant behind. */
-@Timeout(60)
 class InjectedFailureTest {
-  private final HoldfastClient other = Holdfast.connect(url());
+  private final HoldfastClient other = TestServer.connect();
   private final String name = name();
 
   @AfterEach
@@ -59,7 +56,7 @@ class InjectedFailureTest {
   @Test
   void tracerThrows() {
     for (String step : List.of("start holdfast acquire", "start holdfast hold", "end holdfast acquire")) {
-      try (HoldfastClient client = Holdfast.builder().endpoint(url()).openTelemetry(failingAt(step)).build()) {
+      try (HoldfastClient client = TestServer.builder().openTelemetry(failingAt(step)).build()) {
         assertThrows(IllegalStateException.class, client.lock(name)::acquire);
         assertBecomesFree();
         Throwable e = assertThrows(CompletionException.class, client.lock(name).acquireAsync()::join).getCause();
@@ -71,7 +68,7 @@ class InjectedFailureTest {
 
   @Test
   void tracerAndExecutorCannotPreventRelease() {
-    try (HoldfastClient client = Holdfast.builder().endpoint(url()).openTelemetry(failingAt("end holdfast hold"))
+    try (HoldfastClient client = TestServer.builder().openTelemetry(failingAt("end holdfast hold"))
         .executor(task -> {
           throw new IllegalStateException("broken executor");
         }).build()) {
@@ -84,7 +81,7 @@ class InjectedFailureTest {
   void poolHasNoSpareThread() throws Exception {
     ForkJoinPool full = new ForkJoinPool(1, ForkJoinPool.defaultForkJoinWorkerThreadFactory, null, false, 1, 1, 1, null,
         1, TimeUnit.MINUTES);
-    try (HoldfastClient client = Holdfast.connect(url())) {
+    try (HoldfastClient client = TestServer.connect()) {
       Handle reader = client.lock(name).shared().acquireAsync().get();
       Handle blocker = other.lock(name).shared().acquire();
       for (Runnable wait : List.<Runnable>of(client.lock(name)::acquire, client.lock(name).asLock()::lock,

@@ -2,14 +2,12 @@ package dev.holdfast;
 
 import static dev.holdfast.BlockingTest.spawn;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -17,8 +15,8 @@ import org.junit.jupiter.api.Test;
 class ListenerTest {
   private final ExecutorService executor = Executors.newSingleThreadExecutor();
   private final HoldfastClient client =
-      Holdfast.builder().endpoint(url()).executor(executor).closeTimeout(Duration.ofHours(1)).build();
-  private final HoldfastClient other = Holdfast.connect(url());
+      TestServer.builder().executor(executor).closeTimeout(Duration.ofHours(1)).build();
+  private final HoldfastClient other = TestServer.connect();
   private final String name = name();
   private final CompletableFuture<Handle> started = new CompletableFuture<>();
   private final CompletableFuture<Void> interrupted = new CompletableFuture<>();
@@ -43,7 +41,7 @@ class ListenerTest {
 
   /** Waits for the task to start, and blocks the executor with the listener of another lock. */
   private Handle blockExecutor() throws Exception {
-    Handle handle = started.get(20, TimeUnit.SECONDS);
+    Handle handle = started.get();
     Handle unrelated = client.lock(name()).acquire(AcquireOptions.defaults().transferable());
     CompletableFuture<Void> blocked = new CompletableFuture<>();
     unrelated.lost().thenRun(() -> {
@@ -51,7 +49,7 @@ class ListenerTest {
       resume.join();
     });
     other.admin().revokeGrant(unrelated.ref(), "test");
-    blocked.get(20, TimeUnit.SECONDS);
+    blocked.get();
     return handle;
   }
 
@@ -59,14 +57,14 @@ class ListenerTest {
   void lossInterruptsALeader() throws Exception {
     client.election(name).leadAsync("one", this::work);
     other.admin().revokeGrant(blockExecutor().ref(), "test");
-    interrupted.get(20, TimeUnit.SECONDS);
+    interrupted.get();
   }
 
   @Test
   void releaseRequestInterruptsAPartition() throws Exception {
     client.group(name, 1).runAsync((partition, handle) -> work(handle));
     other.admin().requestRelease(blockExecutor().ref(), "test", Duration.ZERO);
-    interrupted.get(20, TimeUnit.SECONDS);
+    interrupted.get();
   }
 
   @Test
@@ -75,9 +73,9 @@ class ListenerTest {
     Handle handle = blockExecutor();
     CompletableFuture<LostReason> lost = handle.lost().toCompletableFuture();
     other.admin().revokeGrant(handle.ref(), "test");
-    spawn(Executors.callable(() -> client.close())).get(20, TimeUnit.SECONDS);
+    spawn(Executors.callable(() -> client.close())).get();
     assertFalse(lost.isDone(), "listeners run on the executor");
     resume.complete(null);
-    lost.get(20, TimeUnit.SECONDS);
+    lost.get();
   }
 }

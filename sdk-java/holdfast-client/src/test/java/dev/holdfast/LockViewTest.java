@@ -2,7 +2,6 @@ package dev.holdfast;
 
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -29,7 +28,7 @@ class LockViewTest {
 
   @BeforeAll
   static void open() {
-    client = Holdfast.connect(url());
+    client = TestServer.connect();
   }
 
   @AfterAll
@@ -107,10 +106,10 @@ class LockViewTest {
     two.start();
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     two.interrupt();
-    assertThrows(java.util.concurrent.TimeoutException.class,
-        () -> uninterruptible.get(200, TimeUnit.MILLISECONDS));
+    eventually("the interrupt is noted", () -> !two.isInterrupted() || !two.isAlive());
+    assertFalse(uninterruptible.isDone());
     lock.unlock();
-    assertTrue(uninterruptible.get(20, TimeUnit.SECONDS), "interrupt status is preserved");
+    assertTrue(uninterruptible.get(), "interrupt status is preserved");
   }
 
   @Test
@@ -122,11 +121,11 @@ class LockViewTest {
       rw.readLock().unlock();
       return got;
     });
-    assertTrue(reader.get(20, TimeUnit.SECONDS));
-    assertFalse(BlockingTest.spawn(() -> rw.writeLock().tryLock()).get(20, TimeUnit.SECONDS));
+    assertTrue(reader.get());
+    assertFalse(BlockingTest.spawn(() -> rw.writeLock().tryLock()).get());
     rw.readLock().unlock();
     rw.writeLock().lock();
-    assertFalse(BlockingTest.spawn(() -> rw.readLock().tryLock()).get(20, TimeUnit.SECONDS));
+    assertFalse(BlockingTest.spawn(() -> rw.readLock().tryLock()).get());
     rw.readLock().lock(); // a writer may read
     rw.readLock().unlock();
     rw.writeLock().unlock();
@@ -140,7 +139,7 @@ class LockViewTest {
         lock.unlock();
       }
       return locked;
-    }).get(20, TimeUnit.SECONDS);
+    }).get();
   }
 
   @Test
@@ -179,7 +178,7 @@ class LockViewTest {
     Thread.currentThread().interrupt();
     rw.writeLock().unlock();
     assertTrue(Thread.interrupted());
-    reader.get(20, TimeUnit.SECONDS).close();
+    reader.get().close();
     rw.readLock().unlock();
     assertFalse(admits(rw.writeLock()));
     rw.readLock().unlock();
@@ -227,7 +226,7 @@ class LockViewTest {
     write.lock();
     Handle handle = write.handle().orElseThrow();
     client.admin().revokeGrant(handle.ref(), "test");
-    handle.lost().toCompletableFuture().get(20, TimeUnit.SECONDS);
+    handle.lost().toCompletableFuture().get();
     assertThrows(LostException.class, read::lock);
     assertThrows(LostException.class, client.lock(name).asLock()::lock);
     assertThrows(LostException.class, client.lock(name + "/below").asLock()::tryLock);

@@ -1,7 +1,7 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.DETACHED;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,23 +11,23 @@ import org.junit.jupiter.api.Test;
 class MetadataTest {
   @Test
   void defaultDescribesTheProcess() {
-    assertMetadata(Holdfast.builder(), "[^,]+, [^,]+, pid " + ProcessHandle.current().pid());
+    assertMetadata(TestServer.builder(), "[^,]+, [^,]+, pid " + ProcessHandle.current().pid());
   }
 
   @Test
   void explicitValueWins() {
-    assertMetadata(Holdfast.builder().metadata(""), "");
-    assertMetadata(Holdfast.builder().metadata("mine"), "mine");
+    assertMetadata(TestServer.builder().metadata(""), "");
+    assertMetadata(TestServer.builder().metadata("mine"), "mine");
   }
 
   private static void assertMetadata(Holdfast.Builder builder, String pattern) {
     String held = name();
     String detached = name();
     String repeatable = name();
-    try (HoldfastClient client = builder.endpoint(url()).build()) {
+    try (HoldfastClient client = builder.build()) {
       client.lock(held).acquire();
-      client.acquireDetached(client.lock(detached), DetachedOptions.defaults());
-      client.acquireDetached(client.lock(repeatable), DetachedOptions.defaults().nonce(repeatable));
+      client.acquireDetached(client.lock(detached), DETACHED);
+      client.acquireDetached(client.lock(repeatable), DETACHED.nonce(repeatable));
       String metadata = client.getLock(held).holders().get(0).sessionMetadata();
       assertTrue(metadata.matches(pattern), metadata);
       assertEquals(metadata, client.getLock(detached).holders().get(0).metadata());

@@ -5,7 +5,6 @@ import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -32,14 +31,12 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** HF-11.5: ordinary programs, none of which may have two tasks inside one exclusive lock. */
-@Timeout(60)
 class OwnershipTest {
   private static final AcquireOptions DEFAULTS = AcquireOptions.defaults();
 
-  private final HoldfastClient client = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.connect();
   private final ExecutorService pool = Executors.newSingleThreadExecutor();
   private final String name = name();
   private final HoldfastLock lock = client.lock(name);

@@ -1,9 +1,9 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.DETACHED;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -13,14 +13,13 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests pools and numbered permits against a real server. */
 class PoolTest {
-  private final HoldfastClient client = Holdfast.connect(url());
-  private final HoldfastClient other = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.connect();
+  private final HoldfastClient other = TestServer.connect();
   private final String name = name();
 
   @AfterEach
@@ -45,7 +44,7 @@ class PoolTest {
     CompletableFuture<Pool.Item<String>> waiting = other.pool(name, List.of("a", "b")).acquireAsync();
     eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
     second.close();
-    try (Pool.Item<String> next = waiting.get(20, TimeUnit.SECONDS)) {
+    try (Pool.Item<String> next = waiting.get()) {
       assertEquals("b", next.value());
       assertTrue(next.handle().token() > second.handle().token());
     }
@@ -70,7 +69,7 @@ class PoolTest {
         Handle plain = other.semaphore(name, 5).acquire()) {
       assertEquals(List.of(0, 4), both.slots());
       assertEquals(List.of(), plain.slots());
-      DetachedGrant detached = other.acquireDetached(other.numberedSemaphore(name, 5), DetachedOptions.defaults());
+      DetachedGrant detached = other.acquireDetached(other.numberedSemaphore(name, 5), DETACHED);
       assertEquals(List.of(1), detached.grant().claims().get(0).slots());
       other.releaseDetached(detached.ref());
     }

@@ -1,9 +1,9 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -15,7 +15,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -27,8 +26,8 @@ class ReadsTest {
 
   @BeforeAll
   static void open() {
-    client = Holdfast.connect(url());
-    other = Holdfast.connect(url());
+    client = TestServer.connect();
+    other = TestServer.connect();
   }
 
   @AfterAll
@@ -57,7 +56,7 @@ class ReadsTest {
         client.explainRequest(explanation.waiter().sessionId(), explanation.waiter().requestId());
     assertEquals(explanation.steps().get(0).blocker(), same.steps().get(0).blocker());
     handle.release();
-    waiting.get(20, TimeUnit.SECONDS).release();
+    waiting.get().release();
   }
 
   @Test
@@ -69,7 +68,7 @@ class ReadsTest {
       List<String> kinds = new ArrayList<>();
       String cursor = "";
       while (kinds.size() < 2) {
-        var event = events.next(Duration.ofSeconds(20)).orElseThrow();
+        var event = events.next(HANG_LIMIT).orElseThrow();
         if (event.kind() != LockEvent.Kind.PROGRESS) {
           kinds.add(event.kind().name());
           cursor = kinds.size() == 1 ? event.cursor() : cursor;
@@ -98,24 +97,5 @@ class ReadsTest {
     Handle lead = election.campaign("one");
     assertFails(Reason.HELD, () -> election.campaign("two"));
     lead.release();
-  }
-
-  @Test
-  void election() throws Exception {
-    String name = name();
-    Election here = client.election(name);
-    Election there = other.election(name);
-    assertTrue(here.leader().isEmpty());
-    try (var leaders = client.election(name).observe()) {
-      Handle lead = here.campaign("one");
-      assertEquals("one", leaders.next().value());
-      assertEquals(lead.token(), there.leader().orElseThrow().token());
-      FutureTask<Handle> second = BlockingTest.spawn(() -> there.campaign("two"));
-      eventually("request is queued", () -> client.getLock(name).waitersTotal() == 1);
-      here.resign();
-      here.resign();
-      assertEquals("two", leaders.next(Duration.ofSeconds(20)).orElseThrow().value());
-      second.get(20, TimeUnit.SECONDS).release();
-    }
   }
 }

@@ -1,10 +1,8 @@
 package dev.holdfast;
 
-import static dev.holdfast.Garbage.collectUntil;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -14,12 +12,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.internal.api.ClientImpl;
-import java.lang.ref.WeakReference;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ForkJoinPool;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -27,13 +22,13 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.parallel.Isolated;
 
 /** Tests the lifetimes of handles, runs and owners against a real server. */
-@Isolated("occupies the common pool and forces garbage collection")
+@Isolated("occupies the common pool")
 class ScopeTest {
   private static HoldfastClient client;
 
   @BeforeAll
   static void open() {
-    client = Holdfast.connect(url());
+    client = TestServer.connect();
   }
 
   @AfterAll
@@ -42,7 +37,7 @@ class ScopeTest {
   }
 
   private static <T> T await(CompletableFuture<T> f) throws Exception {
-    return f.get(30, TimeUnit.SECONDS);
+    return f.get();
   }
 
   private static Throwable failure(CompletableFuture<?> f) {
@@ -90,7 +85,7 @@ class ScopeTest {
   @Test
   void inlineExecutorDoesNotBlockClient() throws Exception {
     String name = name();
-    try (HoldfastClient inline = Holdfast.builder().endpoints(url()).executor(Runnable::run).build()) {
+    try (HoldfastClient inline = TestServer.builder().executor(Runnable::run).build()) {
       Handle first = client.lock(name).acquire();
       CompletableFuture<Void> done = inline.lock(name).acquireAsync().thenAccept(Handle::close);
       first.close();
@@ -149,45 +144,6 @@ class ScopeTest {
     assertThrows(IllegalMonitorStateException.class, client.readWriteLock(name).readLock()::unlock);
     client.readWriteLock(name).writeLock().unlock();
     assertEquals(0, client.getLock(name).holdersTotal());
-  }
-
-  @Test
-  void runDoesNotRetainReleasedHandles() throws Exception {
-    client.run(() -> {
-      WeakReference<Owner> released = released(client.lock(name()).acquire());
-      collectUntil("handle is garbage collected", () -> released.get() == null);
-      return null;
-    });
-  }
-
-  /** Closes a handle, and returns a reference that lasts as long as the client's record of it. */
-  private static WeakReference<Owner> released(Handle handle) {
-    handle.close();
-    return new WeakReference<>(handle.owner());
-  }
-
-  @Test
-  void handOverHandLockingDoesNotRetainReleasedHandles() {
-    Handle first = client.lock(name()).acquire();
-    Handle second = client.lock(name()).acquire();
-    WeakReference<Owner> released = released(first);
-    first = client.lock(name()).acquire();
-    second.close();
-    collectUntil("handle is garbage collected", () -> released.get() == null);
-    first.close();
-  }
-
-  @Test
-  void shutdownHookDoesNotRetainClosedClient() {
-    WeakReference<?> core = closedCore();
-    collectUntil("client is garbage collected", () -> core.get() == null);
-  }
-
-  private static WeakReference<?> closedCore() {
-    try (ClientImpl closed = (ClientImpl) Holdfast.connect(url())) {
-      closed.lock(name()).acquire().close();
-      return new WeakReference<>(closed.core());
-    }
   }
 
   @Test

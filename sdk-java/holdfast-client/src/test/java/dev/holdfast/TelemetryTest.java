@@ -2,7 +2,6 @@ package dev.holdfast;
 
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -32,7 +31,7 @@ class TelemetryTest {
             .addSpanProcessor(SimpleSpanProcessor.create(spans)).build())
         .setMeterProvider(SdkMeterProvider.builder().registerMetricReader(metrics).build()).build();
     String name = name();
-    try (HoldfastClient client = Holdfast.builder().endpoint(url()).openTelemetry(otel).build()) {
+    try (HoldfastClient client = TestServer.builder().openTelemetry(otel).build()) {
       Handle handle = client.lock(name).acquire();
       assertTrue(client.lock(name).tryAcquireAsync().join().isEmpty());
       handle.release();

@@ -5,7 +5,6 @@ import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
 import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.TestServer.name;
-import static dev.holdfast.TestServer.url;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -17,14 +16,13 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests work under another client's grant, and lost parents, against a real server. */
 class UnderTest {
-  private final HoldfastClient client = Holdfast.connect(url());
-  private final HoldfastClient other = Holdfast.connect(url());
+  private final HoldfastClient client = TestServer.connect();
+  private final HoldfastClient other = TestServer.connect();
   private final String name = name();
 
   @AfterEach
@@ -39,7 +37,7 @@ class UnderTest {
 
   @Test
   void aReferenceMayBeALineOfOutput() {
-    String ref = acquire(Duration.ofMinutes(1)).ref();
+    String ref = acquire(Duration.ofHours(1)).ref();
     try (Handle step = client.under(" " + ref + "\r\n")) {
       assertEquals(ref, step.ref());
     }
@@ -48,7 +46,7 @@ class UnderTest {
 
   @Test
   void neverReleasesTheGrant() {
-    DetachedGrant grant = acquire(Duration.ofMinutes(1));
+    DetachedGrant grant = acquire(Duration.ofHours(1));
     try (Handle step = client.under(grant.ref())) {
       assertEquals(grant.ref(), step.ref());
       assertEquals(grant.grant().token(), step.token());
@@ -65,7 +63,7 @@ class UnderTest {
 
   @Test
   void locksInsideEnterOrAreEnclosed() throws Exception {
-    try (Handle step = client.under(acquire(Duration.ofMinutes(1)).ref())) {
+    try (Handle step = client.under(acquire(Duration.ofHours(1)).ref())) {
       assertFails(Reason.SELF_DEADLOCK, () -> client.lock(name).acquire());
       try (Handle again = client.reentrantLock(name).acquire()) {
         assertEquals(step.token(), again.token());
@@ -73,7 +71,7 @@ class UnderTest {
       }
       for (AcquireOptions options : List.of(AcquireOptions.defaults().parent(step),
           AcquireOptions.defaults().owner(step.owner()))) {
-        spawn(() -> client.lock(name + "/child").acquire(options)).get(20, TimeUnit.SECONDS).close();
+        spawn(() -> client.lock(name + "/child").acquire(options)).get().close();
       }
     }
     assertTrue(client.reentrantLock(name).tryAcquire().isEmpty());
@@ -81,7 +79,7 @@ class UnderTest {
 
   @Test
   void failsIfTheGrantHasEnded() {
-    String ref = acquire(Duration.ofMinutes(1)).ref();
+    String ref = acquire(Duration.ofHours(1)).ref();
     other.releaseDetached(ref);
     assertThrows(LostException.class, () -> client.under(ref));
     assertThrows(LostException.class, () -> client.under("1-2"));
@@ -106,10 +104,10 @@ class UnderTest {
 
   @Test
   void worksUnderTheGrantOfAnOrdinarySession() {
-    try (Handle owner = other.lock(name).acquire(AcquireOptions.defaults().maxHold(Duration.ofSeconds(20)));
+    try (Handle owner = other.lock(name).acquire(AcquireOptions.defaults().maxHold(Duration.ofMinutes(20)));
         Handle step = client.under(owner.ref())) {
       assertEquals(owner.token(), step.token());
-      assertTrue(step.remaining().getSeconds() < 20, step.remaining()::toString);
+      assertTrue(step.remaining().toMinutes() < 20, step.remaining()::toString);
     }
   }
 
@@ -122,7 +120,7 @@ class UnderTest {
       CompletableFuture<Handle> waiting = client.lock(busy).acquireAsync(AcquireOptions.defaults().parent(step));
       eventually("request is queued", () -> other.getLock(blocker.name()).waitersTotal() == 1);
       other.releaseDetached(ref);
-      Throwable failure = assertThrows(ExecutionException.class, () -> waiting.get(20, TimeUnit.SECONDS)).getCause();
+      Throwable failure = assertThrows(ExecutionException.class, () -> waiting.get()).getCause();
       assertTrue(assertReason(Reason.LOST, failure).getMessage().contains("parent"), failure::toString);
     }
     assertEquals(name, assertThrows(LostException.class, () -> client.reentrantLock(name).acquire()).name());
@@ -137,7 +135,7 @@ class UnderTest {
       CompletableFuture<Handle> waiting = client.lock(blocker.name()).acquireAsync(child);
       eventually("request is queued", () -> other.getLock(blocker.name()).waitersTotal() == 1);
       other.admin().revokeGrant(parent.ref(), "test");
-      Throwable failure = assertThrows(ExecutionException.class, () -> waiting.get(20, TimeUnit.SECONDS)).getCause();
+      Throwable failure = assertThrows(ExecutionException.class, () -> waiting.get()).getCause();
       assertEquals(LostReason.REVOKED, ((LostException) failure).lostReason());
       eventually("request has left the queue", () -> other.getLock(blocker.name()).waitersTotal() == 0);
     }

@@ -1,5 +1,6 @@
 package dev.holdfast;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertReason;
 
 import dev.holdfast.errors.HoldfastException;
@@ -22,7 +23,7 @@ final class VirtualThreads {
   static void main(String[] args) throws Exception {
     Set<Long> tokens = ConcurrentHashMap.newKeySet();
     ConcurrentLinkedQueue<Throwable> failures = new ConcurrentLinkedQueue<>();
-    try (HoldfastClient client = Holdfast.connect(args[0])) {
+    try (HoldfastClient client = TestServer.realTime(args[0]).build()) {
       List<Thread> threads = new ArrayList<>();
       for (int i = 0; i < THREADS; i++) {
         String name = "virtual/" + i % 4;
@@ -38,7 +39,7 @@ final class VirtualThreads {
         }));
       }
       for (Thread t : threads) {
-        t.join(TimeUnit.SECONDS.toMillis(60));
+        t.join(HANG_LIMIT);
       }
       interrupt(client);
       children(client);
@@ -77,7 +78,7 @@ final class VirtualThreads {
     });
     TestServer.eventually("request is queued", () -> client.getLock("virtual/held").waitersTotal() == 1);
     waiting.interrupt();
-    if (!cancelled.await(20, TimeUnit.SECONDS)) {
+    if (!cancelled.await(HANG_LIMIT.toSeconds(), TimeUnit.SECONDS)) {
       throw new IllegalStateException("interrupt did not cancel the wait");
     }
     held.unlock();

@@ -6,7 +6,6 @@ import dev.holdfast.internal.common.Timers;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.ConnectivityState;
-import io.grpc.Deadline;
 import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
@@ -41,32 +40,19 @@ public final class ScriptedNetwork implements Network {
   }
 
   @Override
-  public ManagedChannel dial(String url, InetAddress address) {
-    return new Connection(url, address);
-  }
-
-  @Override
-  public Deadline deadlineAfter(long nanos) {
-    return Deadline.after(nanos, TimeUnit.NANOSECONDS, new Deadline.Ticker() {
-      @Override
-      public long nanoTime() {
-        return simulation.nanoTime();
-      }
-    });
+  public ManagedChannel dial(String url) {
+    return new Connection(url);
   }
 
   /** The channel of one or more calls. */
   public final class Connection extends ManagedChannel {
     /** The base URL that the client dialed. */
     public final String url;
-    /** Null if the client dialed before it had resolved the host. */
-    public final InetAddress address;
     final Set<ScriptedCall<?, ?>> calls = new LinkedHashSet<>(); // started and not ended
     private boolean shutdown;
 
-    private Connection(String url, InetAddress address) {
+    private Connection(String url) {
       this.url = url;
-      this.address = address;
     }
 
     @Override

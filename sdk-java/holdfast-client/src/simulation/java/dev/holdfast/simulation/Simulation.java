@@ -3,6 +3,7 @@ package dev.holdfast.simulation;
 import dev.holdfast.internal.common.Cancellable;
 import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.common.Timers;
+import io.grpc.Deadline;
 import java.lang.ref.Reference;
 import java.time.Instant;
 import java.util.ArrayDeque;
@@ -74,11 +75,6 @@ public final class Simulation implements Platform {
     return scheduler.stacks();
   }
 
-  /** Returns the number of timers and timed waits that have neither fired nor been cancelled. */
-  public int timerCount() {
-    return timers.size();
-  }
-
   /** Acts as the garbage collector does when the program has dropped a handle. */
   public void collect(Object handle) {
     Reference<?> reference = collectable.remove(handle);
@@ -110,6 +106,16 @@ public final class Simulation implements Platform {
   @Override
   public Instant wallTime() {
     return START.plusNanos(now);
+  }
+
+  @Override
+  public Deadline deadlineAfter(long nanos) {
+    return Deadline.after(nanos, TimeUnit.NANOSECONDS, new Deadline.Ticker() {
+      @Override
+      public long nanoTime() {
+        return now;
+      }
+    });
   }
 
   /** The timeout is an interrupt. No other can come with it, because its thread is then the only runnable one. */

@@ -9,7 +9,6 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
@@ -47,8 +46,12 @@ final class AcquireFuture<T> extends CompletableFuture<T> {
    * the one that woke it, and a stage that is added after the completion runs on the caller's stack.
    */
   void awaitDependent() {
-    for (int i = 0; i < MAX_POLLS && getNumberOfDependents() == 0 && !isDone(); i++) {
-      LockSupport.parkNanos(POLL_INTERVAL);
+    try {
+      for (int i = 0; i < MAX_POLLS && getNumberOfDependents() == 0 && !isDone(); i++) {
+        core.platform.sleep(POLL_INTERVAL);
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
     }
   }
 

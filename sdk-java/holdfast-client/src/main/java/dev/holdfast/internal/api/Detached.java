@@ -35,7 +35,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ThreadLocalRandom;
 
 /** Acquires, renews and releases detached grants, which use unary RPCs instead of the client's session. */
 final class Detached {
@@ -271,7 +270,7 @@ final class Detached {
 
   private RetryingCall<ReleaseRequest, ReleaseResponse> startRelease(Ref ref) {
     // No client tracks the request IDs of an implicit session, so pick a random one. The acquire used ID 1.
-    long requestId = ThreadLocalRandom.current().nextLong(1L << 32, 1L << 62);
+    long requestId = core.timers.random().nextLong(1L << 32, 1L << 62);
     ReleaseRequest request = ReleaseRequest.newBuilder().setGrantId(ref.grantId()).setSessionId(ref.sessionId())
         .setNamespace(core.config.namespace).setRequestId(requestId).setRefuseCached(true).build();
     return core.start(CallKind.DETACHED, Method.RELEASE, request, "release grant " + ref.grantId(), releaseTimeout());

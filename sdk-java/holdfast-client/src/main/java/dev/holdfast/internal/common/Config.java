@@ -59,8 +59,6 @@ public final class Config {
   /** Null selects gRPC's connections. */
   public Network network;
   public Resolver resolver = new SystemResolver();
-  /** Nanoseconds of silence after which a stream is considered dead. The server sends a message every 10 s. */
-  public long streamIdleTimeout = 20_000_000_000L;
 
   /** Creates the default configuration. */
   public Config() {}
@@ -94,7 +92,6 @@ public final class Config {
     c.platform = platform;
     c.network = network;
     c.resolver = resolver;
-    c.streamIdleTimeout = streamIdleTimeout;
     return c;
   }
 

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.common;
 
+import io.grpc.Deadline;
 import java.lang.ref.Reference;
 import java.time.Instant;
 import java.util.concurrent.CountDownLatch;
@@ -23,6 +24,9 @@ public interface Platform {
   long nanoTime();
 
   Instant wallTime();
+
+  /** Returns the deadline of a gRPC call. */
+  Deadline deadlineAfter(long nanos);
 
   /** Blocks in a method for at most {@code nanos}, and returns its result. */
   <T> T await(long nanos, TimedWait<T> wait) throws InterruptedException;

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.common;
 
+import io.grpc.Deadline;
 import java.lang.ref.Reference;
 import java.time.Instant;
 import java.util.concurrent.ExecutorService;
@@ -8,7 +9,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /** Implements {@link Platform} with the JVM's clocks, threads and garbage collector. */
-final class SystemPlatform implements Platform {
+class SystemPlatform implements Platform {
   @Override
   public long nanoTime() {
     return System.nanoTime();
@@ -17,6 +18,11 @@ final class SystemPlatform implements Platform {
   @Override
   public Instant wallTime() {
     return Instant.now();
+  }
+
+  @Override
+  public Deadline deadlineAfter(long nanos) {
+    return Deadline.after(nanos, TimeUnit.NANOSECONDS);
   }
 
   @Override

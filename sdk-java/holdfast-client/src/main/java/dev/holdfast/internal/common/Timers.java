@@ -10,7 +10,7 @@ public interface Timers {
   /** Schedules a task after a delay. */
   Cancellable schedule(long nanos, Runnable task);
 
-  /** Returns the calling thread's source of jitter for delays. */
+  /** Returns the calling thread's source of randomness, such as the jitter of delays. */
   RandomGenerator random();
 
   /** Drops the tasks that are not due yet, and all that are submitted later. */

@@ -361,7 +361,7 @@ final class Events {
       }
       int count = next;
       session.timers.schedule(count == 0 ? 0 : Backoff.after(session.timers.random(), count, failure),
-        () -> verifyLeases(count));
+          () -> verifyLeases(count));
     }
 
     /** A truncated holder list is inconclusive. The grant then counts as held until its deadline. */

@@ -143,8 +143,8 @@ public final class ClusterCheck {
     if (channel == null) { // the client is closed
       return CompletableFuture.completedFuture("");
     }
-    ClientCall<GetLockRequest, GetLockResponse> call = channel
-        .newCall(Method.GET_LOCK.descriptor(), CallOptions.DEFAULT.withDeadline(transport.deadlineAfter(timeout())));
+    CallOptions options = CallOptions.DEFAULT.withDeadline(config.platform.deadlineAfter(timeout()));
+    ClientCall<GetLockRequest, GetLockResponse> call = channel.newCall(Method.GET_LOCK.descriptor(), options);
     if (temporary) {
       probing.add(node);
       if (closed) { // close() may have missed it

@@ -117,7 +117,7 @@ public final class Node {
   private ManagedChannel dial(ChannelCredentials tls) {
     Network network = host.transport.config.network;
     if (network != null) {
-      return network.dial(endpoint.toString(), address);
+      return network.dial(endpoint.toString());
     }
     // Call callbacks never block, so they can run on gRPC's event loop.
     return Channels.builder(this, endpoint.secure() ? tls : InsecureChannelCredentials.create())

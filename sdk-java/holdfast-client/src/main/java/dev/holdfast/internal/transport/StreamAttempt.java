@@ -17,6 +17,9 @@ import java.util.function.Consumer;
  * while the listener has requested a message.
  */
 final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancellable {
+  /** Nanoseconds of silence after which a stream is considered dead. The server sends a message every 10 s. */
+  static final long IDLE_TIMEOUT = 20_000_000_000L;
+
   private final Transport transport;
   private final Method<Q, A> method;
   private final Q request;
@@ -60,7 +63,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
       onFailure.accept(Failure.permanent(Reason.CLOSED.exception("the client is closed")));
       return;
     }
-    idleTimeout = Math.min(transport.adaptiveTimeout.budget(CallKind.STREAM).timeout(), transport.streamIdleTimeout);
+    idleTimeout = Math.min(transport.adaptiveTimeout.budget(CallKind.STREAM).timeout(), IDLE_TIMEOUT);
     call = channel.newCall(method.descriptor(), CallOptions.DEFAULT);
     call.start(this, transport.credentials.headers());
     call.request(1);
@@ -115,7 +118,7 @@ final class StreamAttempt<Q, A> extends ClientCall.Listener<A> implements Cancel
   @Override
   public void onMessage(A message) {
     awaitingMessage = false;
-    idleTimeout = transport.streamIdleTimeout;
+    idleTimeout = IDLE_TIMEOUT;
     boolean first = !breakerNotified;
     if (first) {
       breakerNotified = true;

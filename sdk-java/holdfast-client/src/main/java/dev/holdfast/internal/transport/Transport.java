@@ -8,7 +8,6 @@ import dev.holdfast.internal.common.Clock;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.Timers;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
-import io.grpc.Deadline;
 import java.util.ArrayList;
 import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
@@ -34,7 +33,6 @@ public final class Transport implements RpcClient {
   public final Credentials credentials;
   final Clock clock;
   final Timers timers;
-  final long streamIdleTimeout;
   final AdaptiveTimeout adaptiveTimeout = new AdaptiveTimeout();
   final RetryBudget retryBudget = new RetryBudget();
   public final Prober prober = new Prober(this);
@@ -74,7 +72,6 @@ public final class Transport implements RpcClient {
     limiters.put(CallKind.DETACHED, new Limiter(timers));
     clock = config.clock;
     throttle = new Throttle(clock, timers);
-    streamIdleTimeout = config.streamIdleTimeout;
     LinkedHashSet<Endpoint> endpoints = new LinkedHashSet<>();
     urls.forEach(e -> endpoints.add(Endpoint.parse(e)));
     hosts = endpoints.stream().map(this::host).toList();
@@ -247,10 +244,6 @@ public final class Transport implements RpcClient {
       lock.unlock();
     }
     n.host.onFailure();
-  }
-
-  Deadline deadlineAfter(long nanos) {
-    return config.network == null ? Deadline.after(nanos, TimeUnit.NANOSECONDS) : config.network.deadlineAfter(nanos);
   }
 
   FailoverMonitor monitor(Node node) {

@@ -177,7 +177,7 @@ final class UnaryAttempt<Q, A> implements Cancellable {
       CallOptions options = CallOptions.DEFAULT.withStreamTracerFactory(tracer);
       if (budget.timeout() > 0) {
         long remaining = Math.max(1_000_000, startedAt + budget.timeout() - sentAt);
-        options = options.withDeadline(transport.deadlineAfter(remaining));
+        options = options.withDeadline(transport.config.platform.deadlineAfter(remaining));
       }
       ClientCall<Q, A> started = channel.newCall(method.descriptor(), options);
       started.start(this, transport.credentials.headers());

@@ -5,17 +5,16 @@ import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.holdfast.TestServer;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.common.PendingCall;
 import dev.holdfast.internal.session.Session;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 
 /** Forces rare interleavings of close, session opening and callbacks. */
@@ -59,8 +58,7 @@ class ClientCoreTest {
 
   @Test
   void rejectedCallbackDoesNotBlockTimerThread() throws Exception {
-    Config config = new Config();
-    config.endpoints.add("127.0.0.1:1");
+    Config config = TestServer.config("127.0.0.1:1");
     config.executor = task -> {
       throw new RejectedExecutionException("full");
     };
@@ -72,22 +70,22 @@ class ClientCoreTest {
       called.complete(Thread.currentThread());
     }));
     core.timers.execute(resume::countDown);
-    assertTrue(called.get(10, TimeUnit.SECONDS).isDaemon());
+    assertTrue(called.get().isDaemon());
     core.close(0, true);
   }
 
   /** HF-11.9: any caller of close may exit the process as soon as it returns. */
   @Test
   void everyCloseWaitsForTheRelease() throws Exception {
-    Config config = new Config();
-    config.endpoints.add("127.0.0.1:1");
+    Config config = TestServer.config("127.0.0.1:1");
     ClientCore core = new ClientCore(config);
     BlockingAbort blocker = core.track(new BlockingAbort());
     new Thread(() -> core.close(0, true)).start();
     await(blocker.started);
     Thread second = new Thread(() -> core.close(0, true));
     second.start();
-    second.join(200);
+    eventually("the second close waits or ends", () -> second.getState() == Thread.State.TIMED_WAITING
+        || !second.isAlive());
     boolean waits = second.isAlive();
     blocker.done.countDown();
     second.join();
@@ -96,9 +94,7 @@ class ClientCoreTest {
 
   @Test
   void exitHookWaitsForACloseThatIsEndingTheSession() throws Exception {
-    Config config = new Config();
-    config.endpoints.add("127.0.0.1:1");
-    config.callTimeout = Duration.ofHours(1);
+    Config config = TestServer.config("127.0.0.1:1");
     ClientCore core = new ClientCore(config);
     BlockingAbort blocker = core.track(new BlockingAbort());
     new Thread(() -> core.close(0, true)).start();
@@ -115,8 +111,7 @@ class ClientCoreTest {
   /** Close runs after a session is requested but before the OpenSession call starts. */
   @Test
   void sessionOpenRacingWithCloseFailsWithClosed() {
-    Config config = new Config();
-    config.endpoints.add("127.0.0.1:1");
+    Config config = TestServer.config("127.0.0.1:1");
     ClientCore core = new ClientCore(config);
     BlockingAbort blocker = core.track(new BlockingAbort());
     core.timers.execute(() -> await(blocker.started));

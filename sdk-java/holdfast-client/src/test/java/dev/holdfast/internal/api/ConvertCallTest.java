@@ -44,7 +44,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests how conversions of one grant interleave with cancellation and re-entry. */
@@ -60,11 +59,6 @@ class ConvertCallTest {
   private final List<Mode> converted = new ArrayList<>();
   private final Map<Long, Integer> held = new HashMap<>(Map.of(1L, 1)); // server-side depth by grant ID
   private long index = 2;
-
-  @AfterEach
-  void close() {
-    core.close(0, true);
-  }
 
   private static Grant.Builder grant(Mode mode) {
     return Grant.newBuilder().setId(1).setToken(1).addClaims(ProtoConv.toProto(new Claim("a", mode)));

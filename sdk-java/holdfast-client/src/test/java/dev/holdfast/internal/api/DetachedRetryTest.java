@@ -20,8 +20,8 @@ import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.gen.TypesProto.Outcome;
 import dev.holdfast.internal.transport.FakeNode;
 import dev.holdfast.internal.transport.Method;
+import dev.holdfast.simulation.Simulator;
 import io.grpc.Status;
-import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -29,20 +29,21 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
 
 /** Tests retries of detached operations against a fake node. */
 class DetachedRetryTest {
   private static final Object BROKEN = Status.UNAVAILABLE.asRuntimeException();
 
+  @RegisterExtension final Simulator sim = new Simulator();
   private FakeNode node;
   private ClientImpl client;
 
   @BeforeEach
-  void start() throws IOException {
-    node = new FakeNode();
-    Config config = new Config();
-    config.endpoints.add(node.url());
+  void start() {
+    node = sim.node();
+    Config config = sim.config(node);
     client = new ClientImpl(config);
   }
 
@@ -145,7 +146,7 @@ class DetachedRetryTest {
 
   /** HF-11.7: a missing grant is a success only if an earlier attempt may have removed it. */
   @Test
-  void removalFailsIfEarlierAttemptsHadNoEffect() throws IOException {
+  void removalFailsIfEarlierAttemptsHadNoEffect() {
     Object notHolder = FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_HOLDER, "");
     Object noQuorum = FakeNode.rejection(ErrorReason.ERROR_REASON_NO_QUORUM, "");
     respond(Method.RELEASE, noQuorum, notHolder);
@@ -155,10 +156,9 @@ class DetachedRetryTest {
     respond(Method.REVOKE_GRANT, BROKEN, noQuorum, notHolder);
     client.admin().revokeGrant("7-9", "test");
 
-    FakeNode down = new FakeNode();
+    FakeNode down = sim.node();
     down.close();
-    Config config = new Config();
-    config.endpoints.addAll(List.of(down.url(), node.url()));
+    Config config = sim.config(down, node);
     try (ClientImpl refused = new ClientImpl(config)) {
       assertEquals(Reason.NOT_HOLDER, reasonOf(() -> refused.admin().revokeGrant("7-9", "test")));
     }
@@ -168,8 +168,7 @@ class DetachedRetryTest {
   @Test
   void unansweredAcquireHasUnknownOutcome() {
     respond(Method.ACQUIRE, FakeNode.NO_RESPONSE);
-    Config config = new Config();
-    config.endpoints.add(node.url());
+    Config config = sim.config(node);
     config.callTimeout = Duration.ofMillis(200);
     try (ClientImpl impatient = new ClientImpl(config)) {
       DetachedOptions options = DetachedOptions.defaults().waitLimit(Duration.ZERO);

@@ -20,21 +20,25 @@ import dev.holdfast.internal.session.Fakes.SessionFixture;
 import dev.holdfast.internal.transport.CallErrors;
 import dev.holdfast.internal.transport.FakeNode;
 import dev.holdfast.internal.transport.Method;
+import dev.holdfast.simulation.Simulator;
 import io.grpc.Status;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests unusual environments and inputs: proxies, IPv6, extreme arguments, newer servers and system suspend. */
 class EdgeCaseTest {
+  @RegisterExtension final Simulator sim = new Simulator();
+
   /** HF-11.7: a proxy in front of one node may reject calls that other nodes accept. */
   @ParameterizedTest
   @EnumSource(names = {"UNIMPLEMENTED", "PERMISSION_DENIED", "UNAUTHENTICATED"})
   void rejectedCallSwitchesEndpoint(Status.Code code) throws Exception {
-    try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode();
-        HoldfastClient client = Holdfast.builder().endpoints(one.url(), two.url()).build()) {
+    try (FakeNode one = sim.node(); FakeNode two = sim.node();
+        HoldfastClient client = new ClientImpl(sim.config(one, two))) {
       one.on(Method.GET_LOCK, r -> code.toStatus().asRuntimeException());
       ClusterRef hintToFirst = ClusterRef.newBuilder().setClusterId("c").setEpoch(1).setLeader(one.url()).build();
       two.on(Method.GET_LOCK, r -> GetLockResponse.newBuilder().setCluster(hintToFirst).build());
@@ -47,8 +51,8 @@ class EdgeCaseTest {
   /** HF-11.7. */
   @Test
   void rejectedStreamSwitchesEndpoint() throws Exception {
-    try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode();
-        HoldfastClient client = Holdfast.builder().endpoints(one.url(), two.url()).build();
+    try (FakeNode one = sim.node(); FakeNode two = sim.node();
+        HoldfastClient client = new ClientImpl(sim.config(one, two));
         var watch = client.watch("")) {
       two.on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance());
       assertThrows(HoldfastException.class, watch::next);

@@ -19,19 +19,12 @@ import dev.holdfast.internal.session.Fakes.SessionFixture;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests responses that leave out what a request asked for, as those of an older server do. */
 class OlderServerTest {
   private final SessionFixture fixture = new SessionFixture();
   private final ClientCore core = fixture.core(Runnable::run);
-
-  @AfterEach
-  void close() {
-    core.router.close();
-    core.timers.close();
-  }
 
   private void respond(OperationResult result) {
     fixture.time.runDue();

@@ -25,7 +25,6 @@ import dev.holdfast.internal.transport.Method;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -35,11 +34,6 @@ class ReentryTest {
   private final SessionFixture env = new SessionFixture();
   private final ClientCore core = env.core(Runnable::run);
   private final AcquireOptions options = AcquireOptions.defaults().owner(new OwnerImpl(core));
-
-  @AfterEach
-  void close() {
-    core.close(0, true);
-  }
 
   private CompletableFuture<Handle> acquire(AcquireOptions opts, Mode mode, String... names) {
     List<Claim> claims = List.of(names).stream().map(name -> new Claim(name, mode)).toList();

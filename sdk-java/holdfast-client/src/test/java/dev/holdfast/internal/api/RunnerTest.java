@@ -12,32 +12,27 @@ import dev.holdfast.Mode;
 import dev.holdfast.errors.DeadlockVictimException;
 import dev.holdfast.errors.LostException;
 import dev.holdfast.errors.Reason;
-import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.gen.TypesProto.Grant;
 import dev.holdfast.internal.session.Fakes;
 import dev.holdfast.internal.session.Fakes.SessionFixture;
 import dev.holdfast.internal.session.Hold;
 import dev.holdfast.internal.session.Op;
 import dev.holdfast.internal.session.OwnerState;
+import dev.holdfast.simulation.Simulator;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests the cleanup and retry rules of runs. */
 class RunnerTest {
-  private final ClientCore core = core();
-
-  private static ClientCore core() {
-    Config config = new Config();
-    config.endpoints.add("127.0.0.1:1");
-    return new ClientCore(config);
-  }
+  @RegisterExtension final Simulator sim = new Simulator();
+  private final ClientCore core = new ClientCore(sim.config(sim.node()));
 
   @AfterEach
   void close() {
@@ -100,6 +95,6 @@ class RunnerTest {
         owner -> CompletableFuture.failedFuture(Reason.DEADLOCK_VICTIM.exception("injected")));
     core.close(0, true);
     assertReason(Reason.CLOSED, assertThrows(ExecutionException.class,
-        () -> run.get(20, TimeUnit.SECONDS)).getCause());
+        () -> run.get()).getCause());
   }
 }

@@ -4,7 +4,6 @@ import static dev.holdfast.TestServer.eventually;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
-import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.HoldfastLock;
 import dev.holdfast.LockView;
@@ -19,17 +18,15 @@ import io.opentelemetry.sdk.testing.exporter.InMemoryMetricReader;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.Timeout;
 
 /**
  * Two clients of a real server. Their clock stands still until a test advances it, so a slow machine cannot turn a hit
  * into a miss, or make a request give up on a recall.
  */
-@Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD) // join ignores interrupts
 abstract class CacheFixture {
   static final AcquireOptions CACHED = AcquireOptions.defaults().cached(true);
   static final AcquireOptions BACKGROUND = CACHED.transferable();
-  static final Duration TTL = Duration.ofHours(1);
+  static final Duration TTL = TestServer.TTL;
 
   private final AtomicLong now = new AtomicLong();
   private final InMemoryMetricReader metrics = InMemoryMetricReader.create();
@@ -37,8 +34,8 @@ abstract class CacheFixture {
       .setMeterProvider(SdkMeterProvider.builder().registerMetricReader(metrics).build()).build();
   final HoldfastClient client = connect(otel);
   final HoldfastClient other = connect(null);
-  /** Reads and revokes, on the real clock. */
-  final HoldfastClient operator = Holdfast.connect(TestServer.url());
+  /** Reads and revokes. Its clock never moves. */
+  final HoldfastClient operator = TestServer.connect();
   final String name = TestServer.name();
   final HoldfastLock lock = client.lock(name).with(CACHED);
 
@@ -68,9 +65,7 @@ abstract class CacheFixture {
   }
 
   private HoldfastClient connect(OpenTelemetrySdk telemetry) {
-    Config config = new Config();
-    config.endpoints.add(TestServer.url());
-    config.ttl = TTL;
+    Config config = TestServer.config(TestServer.url());
     config.clock = now::get;
     config.openTelemetry = telemetry;
     return new ClientImpl(config);

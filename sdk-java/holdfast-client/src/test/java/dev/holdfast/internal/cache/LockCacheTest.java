@@ -1,5 +1,6 @@
 package dev.holdfast.internal.cache;
 
+import static dev.holdfast.TestServer.DETACHED;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -9,7 +10,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.ConvertOptions;
-import dev.holdfast.DetachedOptions;
 import dev.holdfast.Election;
 import dev.holdfast.Handle;
 import dev.holdfast.HoldfastLock;
@@ -72,7 +72,7 @@ class LockCacheTest extends CacheFixture {
       election.campaign("leader");
       assertFalse(isMarked());
     }
-    String ref = client.acquireDetached(lock, DetachedOptions.defaults()).ref();
+    String ref = client.acquireDetached(lock, DETACHED).ref();
     assertFalse(isMarked());
     client.releaseDetached(ref);
   }

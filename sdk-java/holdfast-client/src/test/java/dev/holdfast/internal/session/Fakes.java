@@ -31,6 +31,7 @@ import dev.holdfast.internal.transport.Limiter;
 import dev.holdfast.internal.transport.Method;
 import dev.holdfast.internal.transport.RpcClient;
 import dev.holdfast.internal.transport.Throttle;
+import dev.holdfast.simulation.Simulation;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -261,10 +262,12 @@ public final class Fakes {
       ownerState = session.newOwnerState();
     }
 
-    /** Returns a client core that uses this session. */
+    /** Returns a client core that uses this session. Its own timers and threads never run, so it needs no close. */
     public ClientCore core(Executor executor) {
       Config config = new Config();
       config.endpoints.add("127.0.0.1:1");
+      config.platform = new Simulation();
+      config.clock = time;
       config.executor = executor;
       ClientCore core = new ClientCore(config);
       core.current = new SessionFuture();

@@ -152,7 +152,7 @@ class VectorsTest {
   @Test
   void names() {
     try (HoldfastClient client =
-        Holdfast.builder().endpoint(TestServer.url()).namespace("names").build()) {
+        TestServer.builder().namespace("names").build()) {
       for (JsonObject c : Vectors.list("names.json", "names")) {
         String name = expandText(c);
         if (c.get("valid").getAsBoolean()) {
@@ -164,7 +164,7 @@ class VectorsTest {
     }
     for (JsonObject c : Vectors.list("names.json", "namespaces")) {
       try (HoldfastClient client =
-          Holdfast.builder().endpoint(TestServer.url()).namespace(expandText(c)).build()) {
+          TestServer.builder().namespace(expandText(c)).build()) {
         if (c.get("valid").getAsBoolean()) {
           assertTrue(client.sessionId() > 0);
         } else {

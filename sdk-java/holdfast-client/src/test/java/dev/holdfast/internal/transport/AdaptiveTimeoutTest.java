@@ -11,18 +11,21 @@ import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.gen.LockProto.GetLockResponse;
 import dev.holdfast.internal.session.Fakes;
 import dev.holdfast.internal.session.Fakes.SessionFixture;
+import dev.holdfast.simulation.Simulator;
 import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** HF-11.7: tests that the client backs off from a slow server instead of flooding it with retries and reconnects. */
 class AdaptiveTimeoutTest {
   private static final long SECOND = Fakes.SECOND;
+
+  @RegisterExtension final Simulator sim = new Simulator();
 
   private static long seconds(AdaptiveTimeout adaptive, CallKind kind) {
     return adaptive.budget(kind).timeout() / SECOND;
@@ -109,7 +112,7 @@ class AdaptiveTimeoutTest {
 
   @Test
   void redialsBackOffExponentially() {
-    Node node = new Transport(new Config(), null).node(Endpoint.parse("127.0.0.1:1"));
+    Node node = new Transport(sim.config(), null).node(Endpoint.parse("127.0.0.1:1"));
     ManagedChannel channel = node.channel(false, 0);
     List<Long> redials = new ArrayList<>();
     for (long second = 0; second < 100; second++) {
@@ -137,7 +140,7 @@ class AdaptiveTimeoutTest {
   /** Slow batches must not also replace the connection that carries renewals. */
   @Test
   void controlAndDataConnectionsRedialIndependently() {
-    Node node = new Transport(new Config(), null).node(Endpoint.parse("127.0.0.1:1"));
+    Node node = new Transport(sim.config(), null).node(Endpoint.parse("127.0.0.1:1"));
     ManagedChannel control = node.channel(true, 0);
     ManagedChannel data = node.channel(false, 0);
     node.onFailure(false, SECOND);
@@ -149,13 +152,13 @@ class AdaptiveTimeoutTest {
   }
 
   /** Makes one attempt with a base timeout of 50 ms, and returns its duration. */
-  private static long attempt(ClientImpl client, BlockingQueue<List<Failure>> ended) throws InterruptedException {
-    long startedAt = System.nanoTime();
+  private long attempt(ClientImpl client, BlockingQueue<List<Failure>> ended) throws InterruptedException {
+    long startedAt = sim.now();
     client.core().router.seed.attempt(new CallKind(false, true, 50 * Fakes.MS, 150 * Fakes.MS), Method.GET_LOCK,
         GetLockRequest.getDefaultInstance(), (response, failure) ->
             ended.add(failure == null ? List.of() : List.of(failure)));
-    List<Failure> failures = ended.poll(20, TimeUnit.SECONDS);
-    long elapsed = System.nanoTime() - startedAt;
+    List<Failure> failures = ended.take();
+    long elapsed = sim.now() - startedAt;
     ended.add(failures);
     return elapsed;
   }
@@ -163,9 +166,8 @@ class AdaptiveTimeoutTest {
   /** HF-11.7. */
   @Test
   void connectionSurvivesTwoTimeouts() throws IOException, InterruptedException {
-    try (FakeNode fake = new FakeNode()) {
-      Config config = new Config();
-      config.endpoints.addAll(List.of(fake.url(), "127.0.0.1:1"));
+    try (FakeNode fake = sim.node()) {
+      Config config = sim.config(fake, sim.node());
       try (ClientImpl client = new ClientImpl(config)) {
         Transport transport = client.core().router.seed;
         Node node = transport.node(Endpoint.parse(fake.url()));
@@ -187,14 +189,12 @@ class AdaptiveTimeoutTest {
 
   @Test
   void timeoutAdaptsToHungNodeAndRecovers() throws IOException, InterruptedException {
-    Config config = new Config();
-    try (FakeNode node = new FakeNode()) {
+    try (FakeNode node = sim.node()) {
       node.on(Method.GET_LOCK, r -> FakeNode.NO_RESPONSE);
-      config.endpoints.add(node.url());
-      ClientImpl client = new ClientImpl(config);
+      ClientImpl client = new ClientImpl(sim.config(node));
       BlockingQueue<List<Failure>> ended = new LinkedBlockingQueue<>();
-      for (long min : new long[] {50, 100, 150, 150}) {
-        assertTrue(attempt(client, ended) >= min * Fakes.MS);
+      for (long expected : new long[] {50, 100, 150, 150}) {
+        assertEquals(expected * Fakes.MS, attempt(client, ended));
         assertTrue(ended.take().get(0).networkError());
       }
       CallKind longCall = new CallKind(false, true, 60 * SECOND, 240 * SECOND);

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.internal.session.Fakes.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
@@ -9,9 +10,7 @@ import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.session.Fakes;
 import dev.holdfast.internal.session.Fakes.SessionFixture;
 import dev.holdfast.internal.session.Hold;
-import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.logging.Handler;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
@@ -44,9 +43,9 @@ class BlockedLogHandlerTest {
     Logger logger = Logger.getLogger("dev.holdfast");
     logger.addHandler(blocking);
     try {
-      assertTimeoutPreemptively(Duration.ofSeconds(10), work);
+      assertTimeoutPreemptively(HANG_LIMIT, work);
       resume.complete(null);
-      logged.get(20, TimeUnit.SECONDS);
+      logged.get();
     } finally {
       resume.complete(null);
       logger.removeHandler(blocking);

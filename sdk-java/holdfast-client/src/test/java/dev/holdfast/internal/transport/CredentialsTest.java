@@ -12,9 +12,9 @@ import dev.holdfast.AuthToken;
 import dev.holdfast.Holdfast;
 import dev.holdfast.errors.InvalidArgumentException;
 import dev.holdfast.internal.common.Config;
-import dev.holdfast.internal.common.Platform;
 import dev.holdfast.internal.common.Vectors;
 import dev.holdfast.internal.session.Fakes;
+import dev.holdfast.simulation.Simulator;
 import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,12 +27,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests credential options (HF-11.14, HF-11.15). The conformance suite covers rotation against secured nodes. */
 class CredentialsTest {
+  @RegisterExtension final Simulator sim = new Simulator();
   private final Fakes.VirtualTime time = new Fakes.VirtualTime();
 
   private static List<String> vectors(String name) {
@@ -103,16 +104,17 @@ class CredentialsTest {
       first.complete(Thread.currentThread());
       results.acquire();
       return new AuthToken("s3cret", null);
-    }, Platform.SYSTEM, time);
+    }, sim.simulation, sim.simulation.newTimers());
     CompletableFuture<AuthToken> hanging = source.refresh(null);
     assertSame(hanging, source.refresh(null));
-    time.advance(11 * Fakes.SECOND);
+    sim.advance(10 * Fakes.SECOND - 1);
+    assertFalse(hanging.isDone());
+    sim.advance(1);
     assertTrue(hanging.isCompletedExceptionally());
     first.get().join();
     results.release();
     CompletableFuture<AuthToken> second = source.refresh(null);
-    time.advance(Fakes.SECOND);
-    assertEquals("s3cret", second.get(20, TimeUnit.SECONDS).value());
+    assertEquals("s3cret", second.get().value());
     assertNull(source.refresh(null));
   }
 

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.gson.JsonObject;
 import dev.holdfast.Holdfast;
+import dev.holdfast.TestServer;
 import dev.holdfast.errors.HoldfastException;
 import dev.holdfast.errors.Reason;
 import dev.holdfast.info.LockEvent;
@@ -30,8 +31,8 @@ import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SNIHostName;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -62,10 +63,11 @@ class EndpointTest {
     assertFalse(Endpoint.parse("127.0.0.256").loopback());
   }
 
+  @Tag("e2e")
   @ParameterizedTest
   @ValueSource(strings = {"shop_holdfast_1", "holdfast.1.9xk2m4q7", "holdfast.svc.", "[2001:db8::1]"})
   void callReachesHost(String host) throws Exception {
-    try (FakeNode node = new FakeNode().on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance())) {
+    try (FakeNode node = new SocketNode().on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance())) {
       Status status = call(node.url().replace("127.0.0.1", host), name -> {
         assertEquals(host, name);
         return List.of(InetAddress.getByName("127.0.0.1"));
@@ -74,6 +76,7 @@ class EndpointTest {
     }
   }
 
+  @Tag("e2e")
   @Test
   void unknownHostIsUnavailable() throws Exception {
     Status status = call("no_such_host:1", name -> {
@@ -100,10 +103,11 @@ class EndpointTest {
     assertTrue(failure.error().getMessage().contains("underscore"), failure.error().getMessage());
   }
 
+  @Tag("e2e")
   @Test
   void callsStreamsAndLeaderAddressesUseTheirPrefix() throws Exception {
-    try (FakeNode follower = new FakeNode("a/b/"); FakeNode leader = new FakeNode("c/");
-        var client = Holdfast.connect(follower.url() + "/a/b/")) {
+    try (FakeNode follower = new SocketNode("a/b/"); FakeNode leader = new SocketNode("c/");
+        var client = TestServer.realTime(follower.url() + "/a/b/").build()) {
       follower.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NOT_LEADER, leader.url() + "/c"));
       leader.on(Method.GET_LOCK, r -> GetLockResponse.getDefaultInstance()).on(Method.WATCH_LOCKS,
           r -> List.of(WatchLocksResponse.newBuilder().setKind(LockEventKind.LOCK_EVENT_KIND_PROGRESS).build()));
@@ -142,7 +146,7 @@ class EndpointTest {
       call.request(1);
       call.sendMessage(GetLockRequest.getDefaultInstance());
       call.halfClose();
-      return closed.get(20, TimeUnit.SECONDS);
+      return closed.get();
     } finally {
       node.close();
     }

@@ -1,8 +1,8 @@
 package dev.holdfast.internal.transport;
 
-import static dev.holdfast.TestServer.eventually;
 import static dev.holdfast.internal.session.Fakes.MS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -11,20 +11,19 @@ import dev.holdfast.internal.gen.ClusterProto.AwaitLeaderResponse;
 import dev.holdfast.internal.gen.SessionProto.EventsRequest;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
-import java.io.IOException;
+import dev.holdfast.simulation.Simulator;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** HF-11.7: a node freezes at 0 ms of virtual time, and the witness reports its own election at 850 ms. */
 class FailoverMonitorTest {
-  private final SharedTime time = new SharedTime();
-  private final long start = time.now();
+  @RegisterExtension final Simulator sim = new Simulator();
   private final CompletableFuture<AwaitLeaderResponse> election = new CompletableFuture<>();
   private final List<Long> abortedAt = new ArrayList<>();
   private FakeNode frozen;
@@ -37,21 +36,18 @@ class FailoverMonitorTest {
   }
 
   @BeforeEach
-  void start() throws IOException {
-    frozen = new FakeNode().on(Method.AWAIT_LEADER, r -> FakeNode.NO_RESPONSE)
+  void start() {
+    frozen = sim.node().on(Method.AWAIT_LEADER, r -> FakeNode.NO_RESPONSE)
         .on(Method.EVENTS, r -> FakeNode.NO_RESPONSE);
-    witness = new FakeNode().on(Method.AWAIT_LEADER, r -> election.join());
-    Config config = new Config();
-    config.endpoints.addAll(List.of(frozen.url(), witness.url()));
-    config.clock = time;
-    transport = new Transport(config, time);
+    witness = sim.node().on(Method.AWAIT_LEADER, r -> election);
+    Config config = sim.config(frozen, witness);
+    transport = new Transport(config, sim.simulation.newTimers());
     monitor = transport.monitor(node(frozen));
     monitor.observe(ref(1, ""));
   }
 
   @AfterEach
   void stop() {
-    election.cancel(false);
     transport.close();
     frozen.close();
     witness.close();
@@ -62,20 +58,18 @@ class FailoverMonitorTest {
   }
 
   private void advanceTo(long ms) {
-    time.advance(start + ms * MS - time.now());
+    sim.advance(ms * MS - sim.now());
   }
 
   private void track(boolean prompt) {
-    monitor.track(new Object(), prompt, () -> abortedAt.add((time.now() - start) / MS), () -> true);
+    monitor.track(new Object(), prompt, () -> abortedAt.add(sim.now() / MS), () -> true);
   }
 
   private void elect() {
     advanceTo(850);
-    eventually("the witness is polled", () -> !witness.requests.isEmpty());
-    int timers = time.timerCount();
+    assertFalse(witness.requests.isEmpty(), "the witness is polled");
     election.complete(AwaitLeaderResponse.newBuilder().setCluster(ref(2, "")).build());
-    eventually("the response has arrived", () -> time.timerCount() > timers);
-    time.advance(0);
+    sim.settle();
   }
 
   private void assertAbortedAt(long ms) {
@@ -98,7 +92,7 @@ class FailoverMonitorTest {
         ended.complete(failure);
       }
     });
-    eventually("the stream is open", () -> !frozen.requests.isEmpty());
+    assertFalse(frozen.requests.isEmpty(), "the stream is open");
     return ended;
   }
 
@@ -148,7 +142,7 @@ class FailoverMonitorTest {
   void waiterLeavesDeposedLeaderAtElection() throws Exception {
     CompletableFuture<Failure> ended = openEvents();
     elect();
-    ended.get(15, TimeUnit.SECONDS);
+    assertTrue(ended.isDone());
     assertSame(node(witness), transport.pick(true, false).node());
     assertTrue(node(frozen).reachable, "a move is no failure of the node");
   }

@@ -1,5 +1,6 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
@@ -11,15 +12,16 @@ import dev.holdfast.internal.gen.TypesProto.ClusterRef;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** HF-11.39: each address of a name is an endpoint. */
+@Tag("e2e")
 class HostTest {
   /** Refuses connections, whether or not the machine has IPv6. */
   private static final String DEAD = "::1";
@@ -35,9 +37,9 @@ class HostTest {
   void start() throws IOException {
     GetLockResponse response =
         GetLockResponse.newBuilder().setCluster(ClusterRef.newBuilder().setClusterId("c")).build();
-    node = new FakeNode().on(Method.GET_LOCK, r -> response);
+    node = new SocketNode().on(Method.GET_LOCK, r -> response);
     Config config = new Config();
-    config.callTimeout = Duration.ofSeconds(30);
+    config.callTimeout = HANG_LIMIT;
     config.endpoints.add(node.url().replace(LIVE, "locks.test"));
     config.resolver = name -> {
       List<InetAddress> found = new ArrayList<>();

@@ -13,14 +13,16 @@ import dev.holdfast.internal.common.Config;
 import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import dev.holdfast.internal.gen.LockProto.GetLockRequest;
 import dev.holdfast.internal.session.Fakes;
-import java.util.List;
+import dev.holdfast.simulation.Simulator;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests that a call that times out while rate limited reports the rate limit as its cause. */
 class RateLimitTest {
+  @RegisterExtension final Simulator sim = new Simulator();
+
   /** The transport's last error is not enough, because any successful call clears it. */
   @Test
   void timeoutIsCausedByLastRateLimit() {
@@ -38,17 +40,16 @@ class RateLimitTest {
   /** Session opening and releases take their cause from the transport. */
   @Test
   void rateLimitIsRecordedWithoutSwitchingNode() throws Exception {
-    try (FakeNode one = new FakeNode(); FakeNode two = new FakeNode()) {
+    try (FakeNode one = sim.node(); FakeNode two = sim.node()) {
       one.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_RATE_LIMITED, ""));
-      Config config = new Config();
-      config.endpoints.addAll(List.of(one.url(), two.url()));
+      Config config = sim.config(one, two);
       try (ClientImpl client = new ClientImpl(config)) {
         Transport transport = client.core().router.seed;
         for (int i = 0; i < 2; i++) {
           CompletableFuture<Failure> ended = new CompletableFuture<>();
           transport.attempt(CallKind.WAIT, Method.GET_LOCK, GetLockRequest.getDefaultInstance(),
               (response, failure) -> ended.complete(failure));
-          assertEquals(Reason.RATE_LIMITED, ended.get(20, TimeUnit.SECONDS).reason());
+          assertEquals(Reason.RATE_LIMITED, ended.get().reason());
           assertReason(Reason.RATE_LIMITED, transport.lastError());
         }
         assertTrue(two.requests.isEmpty());

@@ -20,7 +20,7 @@ import dev.holdfast.internal.common.Vectors;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Redirects between clusters (HF-11.30 to HF-11.32). The conformance suite covers sessions and watches. */
@@ -54,12 +54,13 @@ class RouterTest {
     return builder.start();
   }
 
+  @Tag("e2e")
   @Test
   void sessionlessCallsFollowMove() throws Exception {
     Process dev = holdfast("dev --clusters 2 --temporary --client-port 0 --until-stdin-ends -o json");
     JsonObject started = JsonParser.parseString(dev.inputReader().readLine()).getAsJsonObject();
     String directory = strings(started.getAsJsonObject("clusters"), "c1").get(0);
-    Holdfast.Builder builder = Holdfast.builder().endpoint(directory).namespace("shop");
+    Holdfast.Builder builder = TestServer.realTime(directory).namespace("shop");
     try (HoldfastClient client = builder.build(); HoldfastClient fresh = builder.build()) {
       final String clusterId = client.admin().status().clusterId();
       client.admin().freeze("a", "test");
@@ -67,7 +68,7 @@ class RouterTest {
       TestServer.eventually("the acquire is queued", () -> !client.getLock("a").waiters().isEmpty());
       assertEquals(0, holdfast("namespace move shop --to c2 --endpoints " + directory).waitFor());
       client.admin().thaw("a");
-      String ref = waiting.get(30, TimeUnit.SECONDS).ref();
+      String ref = waiting.get().ref();
       client.releaseDetached(ref);
       assertEquals(clusterId, client.admin().status().clusterId());
       // A redirect is not an attempt that may have released the grant.

@@ -1,9 +1,6 @@
 package dev.holdfast.internal.transport;
 
-import com.google.protobuf.Any;
 import com.google.protobuf.MessageLite;
-import dev.holdfast.internal.gen.ErrorsProto;
-import dev.holdfast.internal.gen.ErrorsProto.ErrorReason;
 import io.grpc.Metadata;
 import io.grpc.Server;
 import io.grpc.ServerCall;
@@ -11,32 +8,23 @@ import io.grpc.ServerServiceDefinition;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
-import io.grpc.protobuf.StatusProto;
 import java.io.IOException;
 import java.net.DatagramSocket;
 import java.net.InetSocketAddress;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 
-/** A gRPC server with scripted responses. */
-public final class FakeNode implements AutoCloseable {
-  /** A scripted value that leaves the call without a response. */
-  public static final Object NO_RESPONSE = new Object();
+/** A fake node on a real gRPC server, for end-to-end tests. */
+final class SocketNode extends FakeNode {
   /** Binding the UDP port of the same number reserves a TCP port against other tests; see server/internal/dev/ports. */
   private static final List<DatagramSocket> PORT_RESERVATIONS = new CopyOnWriteArrayList<>();
 
-  public final List<Object> requests = new CopyOnWriteArrayList<>();
-  private final Map<String, Function<Object, Object>> handlers = new ConcurrentHashMap<>();
   private final String prefix;
   private Server server;
   private int port;
 
-  public FakeNode() throws IOException {
+  SocketNode() throws IOException {
     this("");
   }
 
@@ -44,7 +32,8 @@ public final class FakeNode implements AutoCloseable {
    * Serves only paths below a prefix, such as {@code a/b/}. Listens below the ephemeral port range, so that the port is
    * still free on restart.
    */
-  FakeNode(String prefix) throws IOException {
+  SocketNode(String prefix) throws IOException {
+    super(null); // the port is not known yet
     this.prefix = prefix;
     for (int tries = 1; server == null; tries++) {
       port = ThreadLocalRandom.current().nextInt(10_000, 32_000);
@@ -82,15 +71,7 @@ public final class FakeNode implements AutoCloseable {
         .addService(cluster.build()).build().start();
   }
 
-  /**
-   * Sets a method's handler, which returns a message, a list of stream messages, a status exception or
-   * {@link #NO_RESPONSE}.
-   */
-  public FakeNode on(Method<?, ?> method, Function<Object, Object> response) {
-    handlers.put(method.descriptor().getFullMethodName(), response);
-    return this;
-  }
-
+  @Override
   public String url() {
     return "http://127.0.0.1:" + port;
   }
@@ -102,7 +83,6 @@ public final class FakeNode implements AutoCloseable {
       return new ServerCall.Listener<Q>() {
         @Override
         public void onMessage(Q request) {
-          requests.add(request);
           respond(method, call, request);
         }
       };
@@ -111,8 +91,7 @@ public final class FakeNode implements AutoCloseable {
 
   @SuppressWarnings("unchecked")
   private <Q, A> void respond(Method<Q, A> method, ServerCall<Q, A> call, Q request) {
-    Object response = handlers.getOrDefault(method.descriptor().getFullMethodName(),
-        r -> Status.UNIMPLEMENTED.asRuntimeException()).apply(request);
+    Object response = handle(method.descriptor().getFullMethodName(), request);
     if (response == NO_RESPONSE) {
       return;
     }
@@ -127,15 +106,8 @@ public final class FakeNode implements AutoCloseable {
     }
   }
 
-  public static StatusRuntimeException rejection(ErrorReason reason, String leader) {
-    return StatusProto.toStatusRuntimeException(com.google.rpc.Status.newBuilder()
-        .setCode(Status.Code.UNAVAILABLE.value())
-        .addDetails(Any.pack(ErrorsProto.Error.newBuilder().setReason(reason).setLeader(leader)
-            .setMessage(reason.name()).build())).build());
-  }
-
-  /** Restarts on the same port. */
-  void restart() throws Exception {
+  @Override
+  void restart() throws IOException {
     close();
     server = start(port);
   }
@@ -144,7 +116,7 @@ public final class FakeNode implements AutoCloseable {
   public void close() {
     server.shutdownNow();
     try {
-      server.awaitTermination(10, TimeUnit.SECONDS);
+      server.awaitTermination();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

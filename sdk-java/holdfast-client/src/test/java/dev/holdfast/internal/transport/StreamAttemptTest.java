@@ -1,8 +1,8 @@
 package dev.holdfast.internal.transport;
 
 import static dev.holdfast.internal.session.Fakes.SECOND;
-import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.internal.common.Config;
@@ -11,22 +11,20 @@ import dev.holdfast.internal.gen.LockProto.WatchLocksRequest;
 import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
 import dev.holdfast.internal.gen.SessionProto.EventsRequest;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
-import dev.holdfast.internal.session.Fakes;
-import io.grpc.ConnectivityState;
+import dev.holdfast.simulation.Simulator;
 import io.grpc.ManagedChannel;
-import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests streams against a fake node on virtual time. */
 class StreamAttemptTest {
-  private final Fakes.VirtualTime time = new Fakes.VirtualTime();
+  @RegisterExtension final Simulator sim = new Simulator();
   private final BlockingQueue<Runnable> messages = new LinkedBlockingQueue<>(); // each message's requestNext action
   private final CompletableFuture<Failure> ended = new CompletableFuture<>();
   private FakeNode server;
@@ -34,12 +32,10 @@ class StreamAttemptTest {
   private Node node;
 
   @BeforeEach
-  void start() throws IOException {
-    server = new FakeNode();
-    Config config = new Config();
-    config.endpoints.add(server.url());
-    config.clock = time;
-    transport = new Transport(config, time);
+  void start() {
+    server = sim.node();
+    Config config = sim.config(server);
+    transport = new Transport(config, sim.simulation.newTimers());
     node = transport.node(Endpoint.parse(server.url()));
   }
 
@@ -68,19 +64,20 @@ class StreamAttemptTest {
     WatchLocksResponse event = WatchLocksResponse.getDefaultInstance();
     server.on(Method.WATCH_LOCKS, r -> List.of(event, event));
     read(Method.WATCH_LOCKS, WatchLocksRequest.getDefaultInstance());
-    Runnable requestNext = messages.poll(20, TimeUnit.SECONDS);
-    time.advance(10 * transport.streamIdleTimeout);
-    assertTrue(time.timerCount() > 0, "stream is still open");
+    Runnable requestNext = messages.take();
+    sim.advance(10 * StreamAttempt.IDLE_TIMEOUT);
+    assertFalse(ended.isDone(), "stream is still open");
     requestNext.run();
-    requestNext = messages.poll(20, TimeUnit.SECONDS);
-    time.advance(10 * transport.streamIdleTimeout + SECOND);
+    requestNext = messages.take();
+    sim.advance(10 * StreamAttempt.IDLE_TIMEOUT + SECOND);
     requestNext.run();
-    time.advance(transport.streamIdleTimeout - 1);
-    assertTrue(time.timerCount() > 0, "idle time counts from the request");
-    assertTrue(node.isEligible(time.now()));
-    time.advance(1);
-    assertTrue(ended.get(20, TimeUnit.SECONDS).networkError());
-    assertFalse(node.isEligible(time.now()));
+    sim.advance(StreamAttempt.IDLE_TIMEOUT - 1);
+    assertFalse(ended.isDone(), "idle time counts from the request");
+    assertTrue(node.isEligible(sim.now()));
+    sim.advance(1);
+    assertTrue(ended.isDone());
+    assertTrue(ended.get().networkError());
+    assertFalse(node.isEligible(sim.now()));
   }
 
   /** A node under memory pressure closes idle connections. */
@@ -88,25 +85,26 @@ class StreamAttemptTest {
   void eventsUseControlConnection() throws Exception {
     server.on(Method.EVENTS, r -> List.of(EventsResponse.getDefaultInstance()));
     read(Method.EVENTS, EventsRequest.getDefaultInstance());
-    Runnable requestNext = messages.poll(20, TimeUnit.SECONDS);
-    ManagedChannel control = node.channel(true, time.now());
-    ManagedChannel data = node.channel(false, time.now());
-    assertEquals(ConnectivityState.READY, control.getState(false));
-    assertEquals(ConnectivityState.IDLE, data.getState(false));
+    Runnable requestNext = messages.take();
+    ManagedChannel control = node.channel(true, sim.now());
+    ManagedChannel data = node.channel(false, sim.now());
     requestNext.run();
-    time.advance(transport.streamIdleTimeout);
-    assertTrue(ended.get(20, TimeUnit.SECONDS).networkError());
+    data.shutdownNow();
+    sim.settle();
+    assertFalse(ended.isDone());
+    sim.advance(StreamAttempt.IDLE_TIMEOUT);
+    assertTrue(ended.get().networkError());
     assertTrue(control.isShutdown());
-    assertFalse(data.isShutdown());
+    assertSame(data, node.channel(false, sim.now()));
   }
 
   @Test
   void noQuorumRedialsOnlyControlConnection() throws Exception {
     server.on(Method.EVENTS, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
-    ManagedChannel control = node.channel(true, time.now());
-    ManagedChannel data = node.channel(false, time.now());
+    ManagedChannel control = node.channel(true, sim.now());
+    ManagedChannel data = node.channel(false, sim.now());
     read(Method.EVENTS, EventsRequest.getDefaultInstance());
-    ended.get(20, TimeUnit.SECONDS);
+    ended.get();
     assertTrue(control.isShutdown());
     assertFalse(data.isShutdown());
   }

@@ -1,8 +1,9 @@
 package dev.holdfast.internal.transport;
 
+import static dev.holdfast.TestServer.HANG_LIMIT;
 import static dev.holdfast.TestServer.assertFails;
 import static dev.holdfast.TestServer.assertReason;
-import static dev.holdfast.TestServer.eventually;
+import static dev.holdfast.internal.session.Fakes.SECOND;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -24,36 +25,30 @@ import dev.holdfast.internal.gen.LockProto.WatchLocksResponse;
 import dev.holdfast.internal.gen.SessionProto.EventsRequest;
 import dev.holdfast.internal.gen.SessionProto.EventsResponse;
 import dev.holdfast.internal.gen.TypesProto.ClusterRef;
-import dev.holdfast.internal.session.Fakes;
+import dev.holdfast.simulation.Simulator;
 import io.grpc.Status;
-import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
-import java.net.Socket;
-import java.net.URI;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests routing, breakers and reconnection against fake nodes. */
 class TransportTest {
+  @RegisterExtension final Simulator sim = new Simulator();
   private FakeNode one;
   private FakeNode two;
   private final List<ClientImpl> clients = new ArrayList<>();
 
   @BeforeEach
-  void start() throws IOException {
-    one = new FakeNode();
-    two = new FakeNode();
+  void start() {
+    one = sim.node();
+    two = sim.node();
   }
 
   @AfterEach
@@ -64,21 +59,13 @@ class TransportTest {
   }
 
   private ClientImpl client(FakeNode... nodes) {
-    return client(config(nodes));
+    return client(sim.config(nodes));
   }
 
   private ClientImpl client(Config config) {
     ClientImpl c = new ClientImpl(config);
     clients.add(c);
     return c;
-  }
-
-  private static Config config(FakeNode... nodes) {
-    Config config = new Config();
-    for (FakeNode n : nodes) {
-      config.endpoints.add(n.url());
-    }
-    return config;
   }
 
   private static ClusterRef cluster(int epoch, String leader) {
@@ -99,7 +86,7 @@ class TransportTest {
           failures.add(failure);
           ended.add(failures);
         });
-    return ended.poll(20, TimeUnit.SECONDS).get(0);
+    return ended.take().get(0);
   }
 
   /** Makes one attempt on a specific node, bypassing its breaker. */
@@ -108,7 +95,7 @@ class TransportTest {
     transport.attemptAt(transport.node(Endpoint.parse(node.url())), CallKind.READ, Method.GET_LOCK,
         GetLockRequest.getDefaultInstance(),
         (response, failure) -> ended.add(Optional.ofNullable(failure)));
-    return ended.poll(20, TimeUnit.SECONDS).orElse(null);
+    return ended.take().orElse(null);
   }
 
   /** HF-11.7. Later calls go directly to the leader. */
@@ -133,8 +120,11 @@ class TransportTest {
     assertEquals("one", c.getLock("x").name());
     assertEquals("two", c.getLock("x").name());
     ClientImpl singleEndpoint = client(one);
-    eventually("client follows an unconfigured leader", () -> singleEndpoint.getLock("x").name().equals("two"));
-    Config pinned = config(one);
+    assertEquals("one", singleEndpoint.getLock("x").name());
+    sim.settle(); // the unconfigured leader is probed
+    assertEquals("one", singleEndpoint.getLock("x").name()); // its hint is now adopted
+    assertEquals("two", singleEndpoint.getLock("x").name());
+    Config pinned = sim.config(one);
     pinned.followLeader = false;
     ClientImpl s = client(pinned);
     assertEquals("one", s.getLock("x").name());
@@ -148,7 +138,7 @@ class TransportTest {
     two.on(Method.GET_LOCK, r -> FakeNode.NO_RESPONSE);
     ClientImpl c = client(one);
     assertNull(attempt(c));
-    eventually("leader is probed", () -> !two.requests.isEmpty());
+    sim.advanceUntil("leader is probed", () -> !two.requests.isEmpty());
     for (int i = 0; i < 10; i++) {
       assertNull(attempt(c));
     }
@@ -195,7 +185,7 @@ class TransportTest {
     assertEquals(Reason.FORKED, seen.getLast().reason());
     two.on(Method.GET_LOCK, r -> lock("two", cluster(3, "").toBuilder().setClusterId("d").build()));
     one.restart();
-    eventually("first node responds again", () -> c.getLock("x").name().equals("one"));
+    assertEquals("one", c.getLock("x").name());
   }
 
   /** HF-11.8. */
@@ -203,9 +193,7 @@ class TransportTest {
   void breakerOpensAfterFiveFailures() throws Exception {
     one.on(Method.GET_LOCK, r -> FakeNode.rejection(ErrorReason.ERROR_REASON_NO_QUORUM, ""));
     ClientImpl c = client(one);
-    long started = 0; // start of the call that opens the breaker
     for (int i = 0; i < 5; i++) {
-      started = System.nanoTime();
       assertReason(Reason.NO_QUORUM, attempt(c).error());
     }
     Failure open = attempt(c);
@@ -214,7 +202,7 @@ class TransportTest {
     assertEquals(5, one.requests.size());
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
     assertEquals("one", c.getLock("x").name()); // retries until the breaker is half-open
-    assertTrue(System.nanoTime() - started > TimeUnit.MILLISECONDS.toNanos(1500));
+    assertTrue(sim.now() > Breaker.OPEN_DURATION.toNanos());
     // Calls that bypass the breaker, such as renewals, are not counted.
     assertEquals("closed", c.core().router.seed.pick(true, false).node().breaker.state());
     assertNull(c.core().router.seed.pick(true, false).permit());
@@ -231,114 +219,10 @@ class TransportTest {
   }
 
   @Test
-  void connectionErrorNamesEndpointAndCause() {
-    one.close();
-    Config config = config(one);
-    config.callTimeout = Duration.ofSeconds(2);
-    ClientImpl c = client(config);
-    String message = assertThrows(UnavailableException.class, () -> c.lock("a").acquire()).getMessage();
-    assertTrue(message.startsWith("timed out opening a session: " + one.url() + ": "), message);
-    assertTrue(message.endsWith("Connection refused"), message);
-  }
-
-  @Test
   void callFailsOverFromHungNode() {
     one.on(Method.GET_LOCK, r -> FakeNode.NO_RESPONSE);
     two.on(Method.GET_LOCK, r -> lock("two", cluster(1, "")));
     assertEquals("two", client(one, two).getLock("x").name());
-  }
-
-  @Test
-  void reconnectsPromptlyAfterRestart() throws Exception {
-    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
-    ClientImpl c = client(one);
-    c.getLock("x");
-    one.close();
-    for (int i = 0; i < 4; i++) {
-      assertTrue(attempt(c).networkError());
-    }
-    one.restart();
-    assertEquals("one", c.getLock("x").name());
-  }
-
-  /** Neither the redial backoff nor gRPC's own backoff may delay the reconnection. */
-  @Test
-  void reconnectsPromptlyAfterLongOutage() throws Exception {
-    Fakes.VirtualTime time = new Fakes.VirtualTime();
-    Config config = config(one);
-    config.clock = time;
-    Transport transport = client(config).core().router.seed;
-    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
-    one.close();
-    for (int second = 0; second < 6; second++) {
-      assertTrue(attemptAt(transport, one).networkError());
-      time.advance(Fakes.SECOND);
-    }
-    eventually("gRPC has noted the failure", transport.node(Endpoint.parse(one.url()))::failing);
-    one.restart();
-    assertNull(attemptAt(transport, one)); // at 6 s, between the redials at 3 s and 7 s
-  }
-
-  /** Closing a channel runs call callbacks inline, and those lock other nodes. */
-  @Test
-  void noNodeIsLockedWhileItsConnectionsClose() throws Exception {
-    try (ServerSocket mute = new ServerSocket(0, 2, InetAddress.getLoopbackAddress())) {
-      Config config = new Config();
-      config.endpoints.add("127.0.0.1:" + mute.getLocalPort());
-      Transport transport = client(config).core().router.seed;
-      Node node = transport.pick(true, false).node();
-      for (Runnable end : List.<Runnable>of(() -> node.onFailure(false, config.clock.now()), node::close)) {
-        CompletableFuture<Boolean> free = new CompletableFuture<>();
-        transport.attemptAt(node, CallKind.READ, Method.GET_LOCK, GetLockRequest.getDefaultInstance(),
-            (response, failure) -> free.complete(CompletableFuture.supplyAsync(() -> !node.failing())
-                .completeOnTimeout(false, 5, TimeUnit.SECONDS).join()));
-        end.run();
-        assertTrue(free.get(20, TimeUnit.SECONDS));
-      }
-    }
-  }
-
-  /** HF-2.9. */
-  @Test
-  void sendTimeExcludesConnectionSetup() throws Exception {
-    long delay = TimeUnit.SECONDS.toNanos(1);
-    one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
-    try (ServerSocket proxy = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      Config config = new Config();
-      config.endpoints.add("127.0.0.1:" + proxy.getLocalPort());
-      Thread slow = new Thread(() -> forward(proxy, delay));
-      slow.setDaemon(true);
-      slow.start();
-      BlockingQueue<RpcClient.Response<GetLockResponse>> responses = new LinkedBlockingQueue<>();
-      long started = config.clock.now();
-      client(config).core().router.seed.attempt(CallKind.READ, Method.GET_LOCK,
-          GetLockRequest.getDefaultInstance(), (response, failure) -> responses.add(response));
-      assertTrue(responses.poll(20, TimeUnit.SECONDS).sentAt() - started >= delay);
-    }
-  }
-
-  /** Accepts one connection and starts proxying it after a delay. */
-  private void forward(ServerSocket proxy, long delay) {
-    try {
-      Socket from = proxy.accept();
-      TimeUnit.NANOSECONDS.sleep(delay);
-      URI url = URI.create(one.url());
-      Socket to = new Socket(url.getHost(), url.getPort());
-      Thread back = new Thread(() -> copy(to, from));
-      back.setDaemon(true);
-      back.start();
-      copy(from, to);
-    } catch (IOException | InterruptedException e) {
-      throw new IllegalStateException(e);
-    }
-  }
-
-  private static void copy(Socket from, Socket to) {
-    try (from; to) {
-      from.getInputStream().transferTo(to.getOutputStream());
-    } catch (IOException e) {
-      return; // one side has closed
-    }
   }
 
   @Test
@@ -366,7 +250,7 @@ class TransportTest {
         ended.complete(failure);
       }
     });
-    started.get(20, TimeUnit.SECONDS);
+    started.get();
     return ended;
   }
 
@@ -383,20 +267,17 @@ class TransportTest {
   /** HF-11.7: at most every 10 s, since the leader may reject streams. */
   @Test
   void eventStreamMovesToResponsiveLeader() throws Exception {
-    AtomicLong now = new AtomicLong();
-    Config config = config(one, two);
-    config.clock = now::get;
-    Transport transport = client(config).core().router.seed;
+    Transport transport = client(one, two).core().router.seed;
     final CompletableFuture<Failure> ended = listen(transport);
     assertFalse(relocates(transport, one, two)); // the leader has not yet proved reachable
     assertFalse(relocates(transport, two, one));
     assertTrue(relocates(transport, two, two));
-    ended.get(5, TimeUnit.SECONDS);
+    ended.get();
 
     assertFalse(relocates(transport, one, one));
     listen(transport);
     assertFalse(relocates(transport, two, two));
-    now.addAndGet(TimeUnit.SECONDS.toNanos(10));
+    sim.advance(10 * SECOND);
     assertTrue(relocates(transport, two, two));
   }
 
@@ -407,7 +288,7 @@ class TransportTest {
     one.on(Method.GET_LOCK, r -> Status.UNAVAILABLE.asRuntimeException());
     assertEquals(Reason.UNAVAILABLE, attemptAt(transport, one).reason());
     assertTrue(relocates(transport, two, one));
-    ended.get(5, TimeUnit.SECONDS);
+    ended.get();
   }
 
   private static WatchLocksResponse event(LockEventKind kind, String cursor) {
@@ -423,13 +304,11 @@ class TransportTest {
   @Test
   void silentStreamIsResumed() {
     one.on(Method.WATCH_LOCKS, r -> List.of(event(LockEventKind.LOCK_EVENT_KIND_PROGRESS, "p")));
-    Config config = config(one);
-    config.streamIdleTimeout = TimeUnit.MILLISECONDS.toNanos(300);
-    try (var events = client(config).watch("x")) {
+    try (var events = client(one).watch("x")) {
       assertEquals("p", events.next().cursor());
       assertEquals("p", events.next().cursor());
-      eventually("stream resumes", () -> requestedCursors().contains("p"));
-      assertEquals("", requestedCursors().get(0));
+      assertEquals(20, sim.now() / SECOND);
+      assertEquals(List.of("", "p"), requestedCursors());
     }
   }
 
@@ -441,7 +320,7 @@ class TransportTest {
         : FakeNode.rejection(ErrorReason.ERROR_REASON_COMPACTED, ""));
     try (var events = client(one).watch("x", "old")) {
       assertFails(Reason.COMPACTED, events::next);
-      assertEquals(LockEvent.Kind.PROGRESS, events.next(Duration.ofSeconds(20)).orElseThrow()
+      assertEquals(LockEvent.Kind.PROGRESS, events.next(HANG_LIMIT).orElseThrow()
           .kind());
     }
   }
@@ -453,7 +332,7 @@ class TransportTest {
     for (int i = 0; i < 8; i++) {
       var call = c.getLockAsync("x");
       int requests = i + 1;
-      eventually("request arrives", () -> one.requests.size() == requests);
+      sim.advanceUntil("request arrives", () -> one.requests.size() == requests);
       call.cancel(true);
     }
     one.on(Method.GET_LOCK, r -> lock("one", cluster(1, "")));
@@ -461,16 +340,14 @@ class TransportTest {
   }
 
   @Test
-  void closeDoesNotWaitForUnreachableNodes() {
-    ClientImpl c = client(one);
+  void unreachableNodeFailsCallsAtTheCallTimeoutAndDoesNotDelayClose() {
     one.close();
-    assertThrows(UnavailableException.class, () -> {
-      Config config = config(one);
-      config.callTimeout = Duration.ofMillis(200);
-      client(config).getLock("x");
-    });
-    long started = System.nanoTime();
+    ClientImpl c = client(one);
+    String message = assertThrows(UnavailableException.class, () -> c.lock("a").acquire()).getMessage();
+    assertEquals(10 * SECOND, sim.now());
+    assertTrue(message.startsWith("timed out opening a session: " + one.url() + ": "), message);
+    assertThrows(UnavailableException.class, () -> c.getLock("a"));
     c.close();
-    assertTrue(System.nanoTime() - started < TimeUnit.SECONDS.toNanos(10));
+    assertEquals(20 * SECOND, sim.now());
   }
 }

@@ -5,16 +5,18 @@ import static dev.holdfast.TestServer.eventually;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.holdfast.AcquireOptions;
 import dev.holdfast.Handle;
-import dev.holdfast.Holdfast;
 import dev.holdfast.HoldfastClient;
 import dev.holdfast.LostReason;
+import dev.holdfast.TestServer;
 import dev.holdfast.errors.WaitLimitException;
+import dev.holdfast.info.LockInfo;
 import dev.holdfast.testing.Hold;
 import dev.holdfast.testing.Link;
 import dev.holdfast.testing.Server;
@@ -23,16 +25,17 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests the extension, and with it the controls of the test server. */
+@Tag("e2e")
 class HoldfastExtensionTest {
   private static final List<Server> STARTED = new CopyOnWriteArrayList<>();
 
@@ -71,27 +74,24 @@ class HoldfastExtensionTest {
         client.lock("busy").acquireAsync(AcquireOptions.defaults().waitLimit(Duration.ofMinutes(15)));
     eventually("the acquire waits", () -> !client.getLock("busy").waiters().isEmpty());
     server.advance(Duration.ofMinutes(15));
-    assertEquals(LostReason.EXPIRED, leased.lost().toCompletableFuture().get(10, TimeUnit.SECONDS));
+    assertEquals(LostReason.EXPIRED, leased.lost().toCompletableFuture().get());
     assertInstanceOf(WaitLimitException.class,
-        assertThrows(ExecutionException.class, () -> waiting.get(10, TimeUnit.SECONDS)).getCause());
+        assertThrows(ExecutionException.class, () -> waiting.get()).getCause());
     kept.renew();
     assertThrows(IllegalStateException.class, () -> server.advance(Duration.ofSeconds(-1)));
   }
 
   @Test
-  void cutPutsLocksAtRiskAndThenLosesThem(Server server, Link link) throws Exception {
-    try (HoldfastClient client = Holdfast.builder().endpoints(link.url()).ttl(Duration.ofSeconds(6)).build()) {
+  void cutStopsCallsAndRenewalsUntilRestored(Server server, Link link) throws Exception {
+    try (HoldfastClient client = TestServer.realTime(link.url()).build()) {
       Handle handle = client.lock("a").acquire();
       link.cut();
-      eventually("the lock is at risk", handle::isAtRisk);
-      link.restore();
-      eventually("the lock is safe", () -> !handle.isAtRisk());
-      link.cut();
-      server.advance(Duration.ofSeconds(6));
+      CompletableFuture<LockInfo> read = client.getLockAsync("a");
+      server.advance(TestServer.TTL);
       server.hold("a");
-      // This is sooner than the client's own deadline.
-      assertEquals(LostReason.EXPIRED, handle.lost().toCompletableFuture().get(2, TimeUnit.SECONDS));
+      assertEquals(LostReason.EXPIRED, handle.lost().toCompletableFuture().get()); // long before its own deadline
       link.restore();
+      assertNotEquals(handle.grantId(), read.get().holders().get(0).grant().id());
       client.lock("b").acquire().release();
     }
   }
@@ -101,7 +101,7 @@ class HoldfastExtensionTest {
     Handle handle = client.lock("a").tryAcquire().orElseThrow();
     link.cut();
     server.advance(Duration.ofSeconds(30));
-    assertEquals(LostReason.EXPIRED, handle.lost().toCompletableFuture().get(10, TimeUnit.SECONDS));
+    assertEquals(LostReason.EXPIRED, handle.lost().toCompletableFuture().get());
     server.hold("a");
   }
 
