@@ -133,6 +133,7 @@ func (c *config) openTransport(ctx context.Context, onEpoch func(*v1.ClusterRef)
 	}
 	t, err := transport.New(transport.Config{Endpoints: c.endpoints, FollowLeader: c.followLeader,
 		Token: token, InsecureAuth: c.auth.insecure, TLS: c.tls, TLSFiles: files, TrustedHosts: hosts,
-		NewRoundTripper: c.newTransport, Network: c.network, Clock: c.clock, Logger: c.logger, OnEpoch: onEpoch, Generic: generic})
+		NewRoundTripper: c.newTransport, Network: c.network, Dial: c.dial,
+		Clock: c.clock, Logger: c.logger, OnEpoch: onEpoch, Generic: generic})
 	return t, publicError(err)
 }

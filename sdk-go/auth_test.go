@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -63,38 +64,6 @@ func TestCredentialVectors(t *testing.T) {
 		wantErr(t, newError(t, endpoint, WithAuthToken("s3cret")), ErrInvalidArgument)
 		wantErr(t, newError(t, endpoint, WithAuthToken("s3cret"), WithInsecureAuth()), nil)
 	}
-}
-
-// HF-11.14, HF-11.15
-func TestEnvironmentTokenIsSentButNotRedirected(t *testing.T) {
-	requests := make(chan string, 100)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		requests <- filepath.Base(r.URL.Path) + " " + r.Header.Get("Authorization")
-		if len(requests) == 1 {
-			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
-			return
-		}
-		w.WriteHeader(http.StatusForbidden)
-	}))
-	server.Config.Protocols = new(http.Protocols)
-	server.Config.Protocols.SetUnencryptedHTTP2(true)
-	server.Start()
-	defer server.Close()
-	t.Setenv(credentials.EnvToken, "s3cret")
-	t.Setenv(credentials.EnvCAFile, filepath.Join(t.TempDir(), "missing")) // ignored for a local plaintext endpoint
-	c := must[*Client](t)(New(Endpoints(server.URL)))
-	defer c.Close(t.Context())
-	_, err := c.GetLock(t.Context(), "a")
-	wantErr(t, err, ErrPermissionDenied)
-	for range 2 {
-		if got := <-requests; got != "GetLock Bearer s3cret" {
-			t.Errorf("got request %q", got)
-		}
-	}
-	wantErr(t, newError(t, "https://n1"), os.ErrNotExist)
-	t.Setenv(credentials.EnvTokenFile, "token")
-	wantErr(t, newError(t, server.URL), ErrInvalidArgument)
-	wantErr(t, newError(t, server.URL, WithAuthToken("")), nil)
 }
 
 // HF-11.14
@@ -180,5 +149,38 @@ func TestReleaseLeavesThrottledBatch(t *testing.T) {
 		if granted := time.Since(start); released > 1100*time.Millisecond || granted < 2*time.Second {
 			t.Errorf("released after %v and granted after %v, want about 1s and at least 2s", released, granted)
 		}
+	})
+}
+
+// HF-11.14, HF-11.15
+func TestEnvironmentTokenIsSentButNotRedirected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := make(chan string, 100)
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			requests <- filepath.Base(r.URL.Path) + " " + r.Header.Get("Authorization")
+			if len(requests) == 1 {
+				http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+				return
+			}
+			w.WriteHeader(http.StatusForbidden)
+		}))
+		server.Config.Protocols = new(http.Protocols)
+		server.Config.Protocols.SetUnencryptedHTTP2(true)
+		const endpoint = "http://127.0.0.1:1"
+		t.Setenv(credentials.EnvToken, "s3cret")
+		t.Setenv(credentials.EnvCAFile, filepath.Join(t.TempDir(), "missing")) // ignored for a local plaintext endpoint
+		c := must[*Client](t)(New(Endpoints(endpoint), dialing(server)))
+		defer c.Close(t.Context())
+		_, err := c.GetLock(t.Context(), "a")
+		wantErr(t, err, ErrPermissionDenied)
+		for range 2 {
+			if got := <-requests; got != "GetLock Bearer s3cret" {
+				t.Errorf("got request %q", got)
+			}
+		}
+		wantErr(t, newError(t, "https://n1"), os.ErrNotExist)
+		t.Setenv(credentials.EnvTokenFile, "token")
+		wantErr(t, newError(t, endpoint), ErrInvalidArgument)
+		wantErr(t, newError(t, endpoint, WithAuthToken("")), nil)
 	})
 }

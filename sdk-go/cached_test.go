@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/session"
 )
 
 const (
@@ -454,17 +455,24 @@ func TestCloseReleasesIdleGrantsAndRefusesLocalWaiters(t *testing.T) {
 
 // HF-32.16
 func TestCollectedHitIsReleased(t *testing.T) {
+	var collector session.Collector
+	testCollectedHit(t, func(h *Handle) { collector.Collect(h.reference()) }, func() {}, func(c *config) { c.collector = &collector })
+}
+
+// testCollectedHit passes a hit to drop, and calls collect once the hit is confirmed.
+func testCollectedHit(t *testing.T, drop func(*Handle), collect func(), opts ...Option) {
 	var log logBuffer
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		l := c.Lock("a", WithCached())
 		use(t, l)
-		dropped(l.Acquire(t.Context()))
+		drop(dropped(l.Acquire(t.Context())))
 		sleep(2 * time.Second)
+		collect()
 		log.awaitWarnings(t, 0)
 		wantEqual(t, "warnings", len(log.matching("from the cache")), 1)
 		sleep(defaultTTL)
 		wantEqual(t, "grants", f.Held(), 0)
-	}, log.option())
+	}, append(opts, log.option())...)
 }
 
 // HF-32.17

@@ -157,11 +157,13 @@ func TestExtremeTimeoutsDoNotOverflow(t *testing.T) {
 			wantErr(t, h.Release(t.Context()), nil)
 		}, WithCallTimeout(timeout))
 	}
-	ctx, cancel := context.WithDeadline(t.Context(), time.Now().AddDate(1000, 0, 0))
-	defer cancel()
-	if wait := noOptions.ServerWaitLimit(ctx); wait != 24*time.Hour {
-		t.Errorf("wait limit = %v, want the maximum", wait)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithDeadline(t.Context(), time.Now().AddDate(1000, 0, 0))
+		defer cancel()
+		if wait := noOptions.ServerWaitLimit(ctx); wait != 24*time.Hour {
+			t.Errorf("wait limit = %v, want the maximum", wait)
+		}
+	})
 	_, err := New(Endpoints("http://n1"), WithCallTimeout(-time.Second))
 	wantErr(t, err, ErrInvalidArgument)
 }

@@ -13,8 +13,8 @@ import (
 
 // layers lists the packages of this module that the root package is built from, lowest first.
 var layers = []string{
-	"internal/balance", "internal/clock", "internal/hostpattern", "internal/apierror", "internal/dial", "internal/failover", "credentials",
-	"internal/transport", "internal/session", "internal/cache", ".",
+	"internal/jitter", "internal/balance", "internal/clock", "internal/hostpattern", "internal/apierror", "internal/dial", "internal/failover",
+	"credentials", "internal/transport", "internal/session", "internal/cache", ".",
 }
 
 const modulePath = "github.com/holdfast-dev/holdfast/sdk-go"

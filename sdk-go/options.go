@@ -1,8 +1,10 @@
 package holdfast
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"net/http"
 	"time"
 
@@ -34,6 +36,7 @@ type config struct {
 
 	// Only tests replace these.
 	clock     clock.Clock
+	dial      func(ctx context.Context, network, address string) (net.Conn, error)
 	network   http.RoundTripper
 	collector *session.Collector
 }

@@ -132,43 +132,6 @@ func TestCallWaitsForRetryAfter(t *testing.T) {
 	})
 }
 
-func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
-	const calls = 16
-	var arrived sync.WaitGroup
-	var clients sync.Map
-	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		clients.Store(r.RemoteAddr, true)
-		arrived.Done()
-		arrived.Wait()
-	}))
-	defer server.Close()
-	c, err := NewRPCClient(Endpoints(server.URL))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	for range 4 {
-		var done sync.WaitGroup
-		arrived.Add(calls)
-		for range calls {
-			done.Go(func() {
-				req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
-				if resp, err := c.Nodes()[0].Do(req); err != nil || resp.Body.Close() != nil {
-					t.Error(err)
-				}
-			})
-		}
-		done.Wait()
-	}
-	connections := 0
-	for range clients.Range {
-		connections++
-	}
-	if connections != calls {
-		t.Errorf("got %d connections, want %d", connections, calls)
-	}
-}
-
 // HF-11.35
 func TestCallKeepsRetryBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -201,4 +164,49 @@ func TestCallRepeatsOnlyWhatIsSafe(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const calls = 16
+		var arrived sync.WaitGroup
+		var clients sync.Map
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			clients.Store(r.RemoteAddr, true)
+			arrived.Done()
+			arrived.Wait()
+		}))
+		const endpoint = "http://127.0.0.1:1"
+		c, err := NewRPCClient(Endpoints(endpoint), dialing(server))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for range 4 {
+			var done sync.WaitGroup
+			arrived.Add(calls)
+			for range calls {
+				done.Go(func() {
+					req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, endpoint, nil)
+					if resp, err := c.Nodes()[0].Do(req); err != nil || resp.Body.Close() != nil {
+						t.Error(err)
+					}
+				})
+			}
+			done.Wait()
+			synctest.Wait() // until the connections are idle
+		}
+		connections := 0
+		for range clients.Range {
+			connections++
+		}
+		if connections != calls {
+			t.Errorf("got %d connections, want %d", connections, calls)
+		}
+	})
+}
+
+// dialing makes all connections of the default transports lead to a server in memory.
+func dialing(server *httptest.Server) Option {
+	return func(c *config) { c.dial = server.Client().Transport.(*http.Transport).DialContext }
 }

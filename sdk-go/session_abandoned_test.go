@@ -40,8 +40,10 @@ func (b *logBuffer) awaitWarnings(t *testing.T, n int) {
 	}
 }
 
-// HF-11.37
-func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
+// HF-11.37, HF-32.16: the only test with the real collector, because it is about which handles stay reachable.
+func TestRuntimeCollectsOnlyAbandonedHandles(t *testing.T) {
+	runtime.GC() // collectGarbage should not wait for the cleanups of earlier tests
+	testCollectedHit(t, func(*Handle) {}, collectGarbage)
 	var log logBuffer
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
 		kept := must[*Handle](t)(c.Lock("kept").Acquire(t.Context()))
@@ -70,6 +72,24 @@ func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
 			t.Error("a handle that was still in use has ended")
 		}
 	}, log.option())
+}
+
+// HF-11.37
+func TestCollectedHandleIsReleasedAtTheSessionDeadline(t *testing.T) {
+	var log logBuffer
+	var collector session.Collector
+	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
+		collector.Collect(dropped(c.Lock("plain").Acquire(t.Context())).reference())
+		collector.Collect(dropped(c.Lock("delayed").Acquire(t.Context(), WithLockDelay(time.Minute))).reference())
+		log.awaitWarnings(t, 2)
+		for _, step := range []struct {
+			after time.Duration
+			held  int
+		}{{defaultTTL - 5*time.Second, 2}, {5 * time.Second, 1}, {time.Minute, 0}} {
+			time.Sleep(step.after)
+			wantEqual(t, "grants", f.Held(), step.held)
+		}
+	}, log.option(), func(c *config) { c.collector = &collector })
 }
 
 // HF-11.37

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -194,87 +195,86 @@ func TestRejectionAfterLostResponseCancelsAcquire(t *testing.T) {
 // Batches reuse at most two HTTP/1.1 connections. Session RPCs and events share one HTTP/2
 // connection, and reads use another.
 func TestBatchesUseDedicatedConnections(t *testing.T) {
-	f := newFakeCluster(t)
-	mux := http.NewServeMux()
-	services := connect.NewServer()
-	holdfastv1connect.RegisterLockServiceHandler(services, f)
-	holdfastv1connect.RegisterSessionServiceHandler(services, f)
-	connecthttp.Mount(mux, services)
-	var mu sync.Mutex
-	versions, from := map[string]int{}, map[string]string{}
-	batches, open := map[string]int{}, map[string]bool{} // by address
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		method := r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
-		mu.Lock()
-		versions[method], from[method] = r.ProtoMajor, r.RemoteAddr
-		if method == "Execute" {
-			batches[r.RemoteAddr]++
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeCluster(t)
+		mux := http.NewServeMux()
+		services := connect.NewServer()
+		holdfastv1connect.RegisterLockServiceHandler(services, f)
+		holdfastv1connect.RegisterSessionServiceHandler(services, f)
+		connecthttp.Mount(mux, services)
+		var mu sync.Mutex
+		versions, from := map[string]int{}, map[string]string{}
+		batches, open := map[string]int{}, map[string]bool{} // by address
+		srv := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			method := r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
+			mu.Lock()
+			versions[method], from[method] = r.ProtoMajor, r.RemoteAddr
+			if method == "Execute" {
+				batches[r.RemoteAddr]++
+			}
+			mu.Unlock()
+			mux.ServeHTTP(w, r)
+		}))
+		srv.Config.ConnState = func(conn net.Conn, s http.ConnState) {
+			mu.Lock()
+			defer mu.Unlock()
+			open[conn.RemoteAddr().String()] = s != http.StateClosed
 		}
-		mu.Unlock()
-		mux.ServeHTTP(w, r)
-	}))
-	srv.Config.ConnState = func(conn net.Conn, s http.ConnState) {
-		mu.Lock()
-		defer mu.Unlock()
-		open[conn.RemoteAddr().String()] = s != http.StateClosed
-	}
-	srv.Config.Protocols = new(http.Protocols)
-	srv.Config.Protocols.SetHTTP1(true)
-	srv.Config.Protocols.SetUnencryptedHTTP2(true)
-	srv.Start()
-	defer srv.Close()
-	c, err := New(Endpoints(srv.URL))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.stop(c)
-	var wg sync.WaitGroup
-	for i := range 100 {
-		wg.Go(func() {
-			for range 5 {
-				h, err := c.Lock(itemName(i)).Acquire(t.Context())
-				if err != nil {
-					t.Error(err)
-					return
+		srv.Config.Protocols = new(http.Protocols)
+		srv.Config.Protocols.SetHTTP1(true)
+		srv.Config.Protocols.SetUnencryptedHTTP2(true)
+		c, err := New(Endpoints("127.0.0.1:1"), dialing(srv))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.stop(c)
+		var wg sync.WaitGroup
+		for i := range 100 {
+			wg.Go(func() {
+				for range 5 {
+					h, err := c.Lock(itemName(i)).Acquire(t.Context())
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					_ = h.Release(t.Context())
 				}
-				_ = h.Release(t.Context())
-			}
-		})
-	}
-	wg.Wait()
-	if _, err := c.GetLock(t.Context(), "a"); err != nil {
-		t.Fatal(err)
-	}
-	// net/http may dial a surplus connection before the previous one is idle, and closes it later.
-	left := func() (n int) {
-		mu.Lock()
-		defer mu.Unlock()
-		for address := range batches {
-			if open[address] {
-				n++
-			}
+			})
 		}
-		return n
-	}
-	for until := time.Now().Add(10 * time.Second); left() > transport.MaxBatchesInFlight; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(until) {
+		wg.Wait()
+		if _, err := c.GetLock(t.Context(), "a"); err != nil {
+			t.Fatal(err)
+		}
+		// net/http may dial a surplus connection before the previous one is idle, and closes it later.
+		left := func() (n int) {
+			mu.Lock()
+			defer mu.Unlock()
+			for address := range batches {
+				if open[address] {
+					n++
+				}
+			}
+			return n
+		}
+		synctest.Wait()
+		if left() > transport.MaxBatchesInFlight {
 			t.Fatalf("batches keep %d connections", left())
 		}
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	want := map[string]int{"Execute": 1, "OpenSession": 2, "Events": 2, "GetLock": 2}
-	if !maps.Equal(versions, want) {
-		t.Errorf("%v", versions)
-	}
-	all := 0
-	for _, n := range batches {
-		all += n
-	}
-	if all < 3*len(batches) {
-		t.Errorf("%d batches made %d connections", all, len(batches))
-	}
-	if from["Events"] != from["OpenSession"] || from["GetLock"] == from["Events"] {
-		t.Errorf("calls came from %v", from)
-	}
+		mu.Lock()
+		defer mu.Unlock()
+		want := map[string]int{"Execute": 1, "OpenSession": 2, "Events": 2, "GetLock": 2}
+		if !maps.Equal(versions, want) {
+			t.Errorf("%v", versions)
+		}
+		all := 0
+		for _, n := range batches {
+			all += n
+		}
+		if all < 3*len(batches) {
+			t.Errorf("%d batches made %d connections", all, len(batches))
+		}
+		if from["Events"] != from["OpenSession"] || from["GetLock"] == from["Events"] {
+			t.Errorf("calls came from %v", from)
+		}
+	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"slices"
 	"sync"
@@ -126,31 +125,30 @@ func TestHangingResolverDelaysOnlyTheFirstCall(t *testing.T) {
 
 // HF-11.39: the CLI's calls reach the working address, and keep the name in the request.
 func TestInvokePassesSilentAddress(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen-Host", r.Host) }))
-	defer server.Close()
-	_, port, _ := net.SplitHostPort(server.Listener.Addr().String())
-	tr, _ := newNamedTransport(t, "locks:"+port, "2001:db8::1", "127.0.0.1")
-	tr.cfg.Generic = new(Generic)
-	dial := tr.dial
-	tr.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address == server.Listener.Addr().String() {
-			return dial(ctx, network, address)
+	synctest.Test(t, func(t *testing.T) {
+		server := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen-Host", r.Host) }))
+		tr, _ := newNamedTransport(t, "locks:7480", "2001:db8::1", "127.0.0.1")
+		tr.cfg.Generic = new(Generic)
+		tr.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == "127.0.0.1:7480" {
+				return dialerOf(server)(ctx, network, address)
+			}
+			silent, _ := net.Pipe()
+			context.AfterFunc(t.Context(), func() { _ = silent.Close() })
+			return silent, nil
 		}
-		silent, _ := net.Pipe()
-		context.AfterFunc(t.Context(), func() { _ = silent.Close() })
-		return silent, nil
-	}
-	host, err := Invoke(t.Context(), NewRouter(tr, ""), InvokeOptions{}, func(ctx context.Context, n Node) (string, error) {
-		req, _ := http.NewRequestWithContext(ctx, http.MethodPost, n.URL(), nil)
-		resp, err := n.Do(req)
-		if err != nil {
-			return "", err
+		host, err := Invoke(t.Context(), NewRouter(tr, ""), InvokeOptions{}, func(ctx context.Context, n Node) (string, error) {
+			req, _ := http.NewRequestWithContext(ctx, http.MethodPost, n.URL(), nil)
+			resp, err := n.Do(req)
+			if err != nil {
+				return "", err
+			}
+			return resp.Header.Get("Seen-Host"), resp.Body.Close()
+		})
+		if err != nil || host != "locks:7480" {
+			t.Errorf("got %q, %v", host, err)
 		}
-		return resp.Header.Get("Seen-Host"), resp.Body.Close()
 	})
-	if err != nil || host != "locks:"+port {
-		t.Errorf("got %q, %v", host, err)
-	}
 }
 
 // Callers conclude from the type that nothing was sent.

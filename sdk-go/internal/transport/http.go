@@ -103,11 +103,10 @@ func (t bufferedBodyTransport) RoundTrip(req *http.Request) (*http.Response, err
 
 type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// newDialer returns a dial function and a function that closes all its connections. net/http can close
+// newDialer wraps dialTCP, and returns a function that closes all its connections. net/http can close
 // only idle connections, and that of a cancelled RPC stays busy for a moment after the RPC returns.
-func newDialer(timeout time.Duration) (_ dialFunc, closeAll func()) {
+func newDialer(dialTCP dialFunc) (_ dialFunc, closeAll func()) {
 	lifetime, closeAll := context.WithCancel(context.Background())
-	dialTCP := dial.Within(timeout)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dialTCP(ctx, network, address)
 		if err != nil {

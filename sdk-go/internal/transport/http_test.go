@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -59,14 +60,17 @@ func rawHandler(response string) http.HandlerFunc {
 	}
 }
 
-// serve starts a server that uses one handler per request, and the last for all further requests.
+// serve starts a server in memory that uses one handler per request, and the last for all further requests.
 func serve(t *testing.T, handlers ...http.Handler) *httptest.Server {
 	var requests atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handlers[min(int(requests.Add(1)), len(handlers))-1].ServeHTTP(w, r)
 	}))
-	t.Cleanup(server.Close)
-	return server
+}
+
+// dialerOf returns a function that connects to a server in memory, whatever the address.
+func dialerOf(server *httptest.Server) dialFunc {
+	return server.Client().Transport.(*http.Transport).DialContext
 }
 
 // sendBatch sends n releases and verifies that the response belongs to this batch.
@@ -81,8 +85,10 @@ func sendBatch(ctx context.Context, svc *Services, n int) error {
 	return err
 }
 
-func batchServices(t *testing.T, endpoint string) *Services {
-	return newTestTransport(t, endpoint).Endpoints()[0].services(BatchPool)
+// batchServices returns the batch pool of an endpoint whose connections all lead to server.
+func batchServices(t *testing.T, server *httptest.Server) *Services {
+	tr := newTransportTo(t, dialerOf(server), "127.0.0.1:1")
+	return tr.Endpoints()[0].services(BatchPool)
 }
 
 // connStats counts the activity on the connections of the batch pools that it instruments.
@@ -114,112 +120,131 @@ func (c countingConn) Close() error {
 }
 
 func TestBatchesUseOneWriteEachOnOneConnection(t *testing.T) {
-	mux := http.NewServeMux()
-	mux.Handle("/behind/a/proxy/", http.StripPrefix("/behind/a/proxy", echoHandler))
-	svc := batchServices(t, serve(t, mux).URL+"/behind/a/proxy/")
-	var stats connStats
-	stats.instrument(svc)
-	for _, size := range []int{1, 1024, 2} { // the large response is chunked
-		if err := sendBatch(t.Context(), svc, size); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		mux := http.NewServeMux()
+		mux.Handle("/behind/a/proxy/", http.StripPrefix("/behind/a/proxy", echoHandler))
+		tr := newTransportTo(t, dialerOf(serve(t, mux)), "127.0.0.1:1/behind/a/proxy/")
+		svc := tr.Endpoints()[0].services(BatchPool)
+		var stats connStats
+		stats.instrument(svc)
+		for _, size := range []int{1, 1024, 2} { // the large response is chunked
+			if err := sendBatch(t.Context(), svc, size); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	svc.closeIdle()
-	if stats.dials.Load() != 1 || stats.writes.Load() != 3 || stats.closes.Load() != 1 {
-		t.Errorf("%d dials, %d writes, %d closes; want 1, 3, 1", stats.dials.Load(), stats.writes.Load(), stats.closes.Load())
-	}
+		svc.closeIdle()
+		synctest.Wait()
+		if stats.dials.Load() != 1 || stats.writes.Load() != 3 || stats.closes.Load() != 1 {
+			t.Errorf("%d dials, %d writes, %d closes; want 1, 3, 1", stats.dials.Load(), stats.writes.Load(), stats.closes.Load())
+		}
+	})
 }
 
 func TestOnlyBatchesUseHTTP1OverTLS(t *testing.T) {
-	var version atomic.Int32
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		version.Store(int32(r.ProtoMajor))
-		if got := r.Header.Get("Accept-Encoding"); strings.Contains(got, "gzip") {
-			t.Errorf("Accept-Encoding = %q, want no compression", got)
+	synctest.Test(t, func(t *testing.T) {
+		var version atomic.Int32
+		server := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			version.Store(int32(r.ProtoMajor))
+			if got := r.Header.Get("Accept-Encoding"); strings.Contains(got, "gzip") {
+				t.Errorf("Accept-Encoding = %q, want no compression", got)
+			}
+			echoHandler.ServeHTTP(w, r)
+		}))
+		server.EnableHTTP2 = true
+		dialTLS := server.Client().Transport.(*http.Transport).DialTLSContext
+		tr := newTransportTo(t, func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := dialTLS(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return conn.(*tls.Conn).NetConn(), nil // before the handshake, which the pool makes itself
+		}, "https://127.0.0.1:1")
+		tr.cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool(), NextProtos: []string{"h2", "http/1.1"}}
+		tr.cfg.TLS.RootCAs.AddCert(server.Certificate())
+		for kind, want := range map[PoolKind]int32{BatchPool: 1, ControlPool: 2, DataPool: 2} {
+			if err := sendBatch(t.Context(), tr.Endpoints()[0].services(kind), 1); err != nil || version.Load() != want {
+				t.Errorf("pool %d: got HTTP/%d, %v; want HTTP/%d", kind, version.Load(), err, want)
+			}
 		}
-		echoHandler.ServeHTTP(w, r)
-	}))
-	server.EnableHTTP2 = true
-	server.StartTLS()
-	defer server.Close()
-	tr := newTestTransport(t, server.URL)
-	tr.cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool(), NextProtos: []string{"h2", "http/1.1"}}
-	tr.cfg.TLS.RootCAs.AddCert(server.Certificate())
-	for kind, want := range map[PoolKind]int32{BatchPool: 1, ControlPool: 2, DataPool: 2} {
-		if err := sendBatch(t.Context(), tr.newServices(tr.Endpoints()[0], kind), 1); err != nil || version.Load() != want {
-			t.Errorf("pool %d: got HTTP/%d, %v; want HTTP/%d", kind, version.Load(), err, want)
-		}
-	}
+	})
 }
 
 func TestBatchConnectionsToOtherEndpointsAreClosed(t *testing.T) {
-	tr := newTestTransport(t, serve(t, echoHandler).URL, serve(t, echoHandler).URL)
-	var stats connStats
-	for _, ep := range tr.Endpoints() {
-		stats.instrument(ep.services(BatchPool))
-	}
-	notLeader := &apierror.Error{Reason: apierror.NotLeader}
-	for _, step := range []struct {
-		name          string
-		endpoint      int
-		err           error
-		dials, closes int32
-	}{
-		{"first succeeds", 0, nil, 1, 0},
-		{"second succeeds", 1, nil, 2, 1},
-		{"second succeeds again", 1, nil, 2, 1},
-		{"second has no leader", 1, notLeader, 2, 1},
-		{"first has no leader", 0, notLeader, 3, 1},
-		{"second recovers", 1, nil, 3, 2},
-		{"first becomes leader", 0, nil, 4, 3},
-		{"first reuses its connection", 0, nil, 4, 3},
-	} {
-		_, _, err := Attempt(t.Context(), tr, tr.Endpoints()[step.endpoint], CallOptions{Pool: BatchPool},
-			func(ctx context.Context, svc *Services) (struct{}, error) {
-				return struct{}{}, errors.Join(sendBatch(ctx, svc, 1), step.err)
-			})
-		if !errors.Is(err, step.err) || stats.dials.Load() != step.dials || stats.closes.Load() != step.closes {
-			t.Fatalf("%+v: got %d dials, %d closes, %v", step, stats.dials.Load(), stats.closes.Load(), err)
+	synctest.Test(t, func(t *testing.T) {
+		tr := newTransportTo(t, dialerOf(serve(t, echoHandler)), "127.0.0.1:1", "127.0.0.1:2")
+		var stats connStats
+		for _, ep := range tr.Endpoints() {
+			stats.instrument(ep.services(BatchPool))
 		}
-	}
+		notLeader := &apierror.Error{Reason: apierror.NotLeader}
+		for _, step := range []struct {
+			name          string
+			endpoint      int
+			err           error
+			dials, closes int32
+		}{
+			{"first succeeds", 0, nil, 1, 0},
+			{"second succeeds", 1, nil, 2, 1},
+			{"second succeeds again", 1, nil, 2, 1},
+			{"second has no leader", 1, notLeader, 2, 1},
+			{"first has no leader", 0, notLeader, 3, 1},
+			{"second recovers", 1, nil, 3, 2},
+			{"first becomes leader", 0, nil, 4, 3},
+			{"first reuses its connection", 0, nil, 4, 3},
+		} {
+			_, _, err := Attempt(t.Context(), tr, tr.Endpoints()[step.endpoint], CallOptions{Pool: BatchPool},
+				func(ctx context.Context, svc *Services) (struct{}, error) {
+					return struct{}{}, errors.Join(sendBatch(ctx, svc, 1), step.err)
+				})
+			synctest.Wait()
+			if !errors.Is(err, step.err) || stats.dials.Load() != step.dials || stats.closes.Load() != step.closes {
+				t.Fatalf("%+v: got %d dials, %d closes, %v", step, stats.dials.Load(), stats.closes.Load(), err)
+			}
+		}
+	})
 }
 
 // Proxies close idle connections after a few seconds. That must not fail the next batch.
 func TestBatchRedialsAfterIdleConnectionIsClosed(t *testing.T) {
-	server := serve(t, echoHandler)
-	svc := batchServices(t, server.URL)
-	var stats connStats
-	stats.instrument(svc)
-	first := sendBatch(t.Context(), svc, 1)
-	server.CloseClientConnections()
-	for deadline := time.Now().Add(10 * time.Second); stats.closes.Load() == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
+	synctest.Test(t, func(t *testing.T) {
+		server := serve(t, echoHandler)
+		svc := batchServices(t, server)
+		var stats connStats
+		stats.instrument(svc)
+		first := sendBatch(t.Context(), svc, 1)
+		server.CloseClientConnections()
+		synctest.Wait()
+		if stats.closes.Load() == 0 {
 			t.Fatal("the client did not notice that the connection was closed")
 		}
-	}
-	if err := errors.Join(first, sendBatch(t.Context(), svc, 2)); err != nil {
-		t.Error(err)
-	}
+		if err := errors.Join(first, sendBatch(t.Context(), svc, 2)); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // HF-7.3: if net/http resent a batch whose response was lost, a rejection of the second request would
 // hide that the first may have been executed.
 func TestLostResponseIsNotRetriedByHTTPClient(t *testing.T) {
-	svc := batchServices(t, serve(t, echoHandler, rawHandler(""), rawHandler("HTTP/1.1 403 No\r\n\r\n")).URL)
-	if err := sendBatch(t.Context(), svc, 1); err != nil {
-		t.Fatal(err)
-	}
-	if err := sendBatch(t.Context(), svc, 2); err == nil || apierror.From(err).Reason != apierror.Unavailable {
-		t.Errorf("got %v, want UNAVAILABLE", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		svc := batchServices(t, serve(t, echoHandler, rawHandler(""), rawHandler("HTTP/1.1 403 No\r\n\r\n")))
+		if err := sendBatch(t.Context(), svc, 1); err != nil {
+			t.Fatal(err)
+		}
+		if err := sendBatch(t.Context(), svc, 2); err == nil || apierror.From(err).Reason != apierror.Unavailable {
+			t.Errorf("got %v, want UNAVAILABLE", err)
+		}
+	})
 }
 
 // HF-11.14
 func TestBatchIgnoresHTTPRedirect(t *testing.T) {
-	redirect := http.RedirectHandler(serve(t, echoHandler).URL, http.StatusTemporaryRedirect)
-	if err := sendBatch(t.Context(), batchServices(t, serve(t, redirect).URL), 1); err == nil {
-		t.Error("the redirect was followed")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		redirect := http.RedirectHandler(holdfastv1connect.LockServiceExecuteProcedure, http.StatusTemporaryRedirect)
+		if err := sendBatch(t.Context(), batchServices(t, serve(t, redirect, echoHandler)), 1); err == nil {
+			t.Error("the redirect was followed")
+		}
+	})
 }
 
 func TestMalformedResponsesAreClassified(t *testing.T) {
@@ -243,20 +268,24 @@ func TestMalformedResponsesAreClassified(t *testing.T) {
 		"oversized body":   {okHeader + "\r\n" + strings.Repeat("x", maxResponseBytes+1), apierror.RateLimited, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := sendBatch(t.Context(), batchServices(t, serve(t, rawHandler(test.response)).URL), 1)
-			if err == nil {
-				t.Fatal("batch succeeded")
-			}
-			if e := apierror.From(err); e.Reason != test.reason || e.Retryable() != test.retryable {
-				t.Errorf("got %v (retryable: %t), want %s (retryable: %t)", e, e.Retryable(), test.reason, test.retryable)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				err := sendBatch(t.Context(), batchServices(t, serve(t, rawHandler(test.response))), 1)
+				if err == nil {
+					t.Fatal("batch succeeded")
+				}
+				if e := apierror.From(err); e.Reason != test.reason || e.Retryable() != test.retryable {
+					t.Errorf("got %v (retryable: %t), want %s (retryable: %t)", e, e.Retryable(), test.reason, test.retryable)
+				}
+			})
 		})
 	}
 }
 
 func TestUnencodableRequestDoesNotCountAgainstEndpoint(t *testing.T) {
-	_, err := batchServices(t, serve(t, echoHandler).URL).Lock().GetLock(t.Context(), &v1.GetLockRequest{Name: "caf\xe9"})
-	if got := Classify(err, false); got != VerdictExcluded {
-		t.Errorf("Classify(%v) = %d, want VerdictExcluded", err, got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		_, err := batchServices(t, serve(t, echoHandler)).Lock().GetLock(t.Context(), &v1.GetLockRequest{Name: "caf\xe9"})
+		if got := Classify(err, false); got != VerdictExcluded {
+			t.Errorf("Classify(%v) = %d, want VerdictExcluded", err, got)
+		}
+	})
 }

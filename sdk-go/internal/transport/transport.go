@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/credentials"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/apierror"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/clock"
+	"github.com/holdfast-dev/holdfast/sdk-go/internal/dial"
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/failover"
 )
 
@@ -55,6 +56,9 @@ type Config struct {
 	// Network, if not nil, receives every request in place of a node. Unlike NewRoundTripper, it changes
 	// neither the pools nor whom the client trusts. Only tests set it.
 	Network http.RoundTripper
+
+	// Dial, if not nil, replaces the paced TCP dialer. Only tests set it.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// LookupIP, if not nil, replaces the system's resolver.
 	LookupIP func(ctx context.Context, network, host string) ([]netip.Addr, error)
@@ -124,7 +128,10 @@ func New(cfg Config) (*Transport, error) {
 	if cfg.Generic != nil {
 		timeout = genericDialTimeout
 	}
-	t.dial, t.closeConns = newDialer(timeout)
+	if cfg.Dial == nil {
+		cfg.Dial = dial.Within(timeout)
+	}
+	t.dial, t.closeConns = newDialer(cfg.Dial)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, address := range cfg.Endpoints {
 		baseURL, err := t.permittedURL(address)

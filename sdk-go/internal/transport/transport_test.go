@@ -18,8 +18,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // newTestTransport returns a transport that is closed when the test ends.
 func newTestTransport(t *testing.T, endpoints ...string) *Transport {
 	t.Helper()
+	return newTransportTo(t, nil, endpoints...)
+}
+
+// newTransportTo returns a transport that makes its connections with dial.
+func newTransportTo(t *testing.T, dial dialFunc, endpoints ...string) *Transport {
+	t.Helper()
 	tr, err := New(Config{Endpoints: endpoints, FollowLeader: true, Clock: clock.System, Logger: slog.New(slog.DiscardHandler),
-		LookupIP: new(resolver).lookUp})
+		LookupIP: new(resolver).lookUp, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}
