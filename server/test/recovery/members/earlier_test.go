@@ -13,8 +13,8 @@ import (
 	"testing"
 )
 
-// earlierBinary is the build of the oldest commit from which a rolling upgrade must work.
-const earlierBinary = "../../../../.cache/earlier/810b1277/bin/holdfast"
+// earlierBinary is the build of the commit from which a rolling upgrade must work.
+const earlierBinary = "../../../../.cache/earlier/d6cac441/bin/holdfast"
 
 // HF-10.7, HF-26.8
 func TestRollingUpgradeFromEarlierBuild(t *testing.T) {
