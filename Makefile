@@ -39,7 +39,7 @@ run: build ## Start a single node on 127.0.0.1:7480, with data in ./holdfast-dat
 docs: docs-build ## Build the documentation site in .cache/site. `make docs-serve` previews it.
 
 .PHONY: release
-release: release-build ## Build archives, Linux packages, SDK packages, SBOMs and checksums in ./dist.
+release: current-pins release-build ## Build archives, Linux packages, SDK packages, SBOMs and checksums in ./dist.
 
 .PHONY: image
 image: image-build ## Build the container image with Docker, Podman or Buildah. IMAGE=holdfast:0.1.0.
@@ -88,7 +88,7 @@ MINUTES  ?= 60
 RELEASE_STEPS := ci e2e-long race conformance mutants model fuzz chaos chaos-moves overload drill deploy-test
 
 .PHONY: release-check
-release-check: ## Run CI and the longer tests in sequence (hours). A second run at the same commit skips what has passed.
+release-check: current-pins ## Run CI and the longer tests in sequence (hours). A second run at the same commit skips what has passed.
 	@test -z "$$(git status --porcelain)" || { echo "commit your changes first: the results are recorded by commit" >&2; exit 1; }
 	@tools/make/step.sh resume .cache/release-check/$$(git rev-parse --short HEAD) $(RELEASE_STEPS)
 

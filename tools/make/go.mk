@@ -79,10 +79,13 @@ go-lint: .bin/golangci-lint
 	@tools/make/modules.sh tidy -diff
 	@tools/make/modules.sh check
 
-# Run this after committing a change to the Go code in proto or sdk-go.
-.PHONY: pin-modules
+# Run this before a release, and when a module starts to use something new in proto or sdk-go.
+.PHONY: pin-modules current-pins
 pin-modules:
 	tools/make/modules.sh pin
+
+current-pins:
+	@tools/make/modules.sh current
 
 # Installs HEAD from a Git URL, as users do.
 .PHONY: install-e2e

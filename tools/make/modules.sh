@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Maintains the Go modules that users install from Git. Without a tag, one of them can require another only by
 # commit, and `go install` refuses a go.mod with replace directives. In a checkout, go.work ignores these pins.
+# Like any Go requirement, a pin is a minimum version, which `make install-e2e` tests. Only a release needs current ones.
 #
 #   modules.sh pin           makes them require each other at HEAD
-#   modules.sh check         fails if a pin is not in HEAD's history, or has other code than HEAD
+#   modules.sh check         fails if a pin is not in HEAD's history
+#   modules.sh current       also fails if a pin has other code than HEAD
 #   modules.sh tidy [-diff]  runs `go mod tidy` for the server, with the checkout in place of the pins
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -21,12 +23,17 @@ pin)
 		for dir in $(pins "$module" | cut -d' ' -f1); do go mod edit -require "$repository/$dir@$version" "$module/go.mod"; done
 	done
 	;;
-check)
+check | current)
 	for module in "${dependents[@]}"; do
 		pins "$module" | while read -r dir version; do
-			git merge-base --is-ancestor "${version##*-}" HEAD &&
-				git diff --quiet "${version##*-}" HEAD -- "$dir/*.go" ':!*_test.go' ':!sdk-go/gocronlock' ':!sdk-go/k8slock' && continue
-			echo "$module/go.mod requires an outdated $dir: run 'make pin-modules' and commit the result" >&2
+			if ! git merge-base --is-ancestor "${version##*-}" HEAD; then
+				problem="a commit of $dir that is not in this branch"
+			elif [[ $1 == current ]] && ! git diff --quiet "${version##*-}" HEAD -- "$dir/*.go" ':!*_test.go' ':!sdk-go/gocronlock' ':!sdk-go/k8slock'; then
+				problem="an outdated $dir"
+			else
+				continue
+			fi
+			echo "$module/go.mod requires $problem: run 'make pin-modules' and commit the result" >&2
 			exit 1
 		done
 	done
@@ -43,7 +50,7 @@ tidy)
 	fi
 	;;
 *)
-	echo "usage: $0 pin | check | tidy [-diff]" >&2
+	echo "usage: $0 pin | check | current | tidy [-diff]" >&2
 	exit 2
 	;;
 esac

@@ -43,6 +43,9 @@ func shell(t *testing.T, dir, script, want string) string {
 	cmd.Dir = dir
 	output, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(output), want) {
+		if strings.Contains(script, "@latest") {
+			t.Log("if a module does not compile because it uses something new in proto or sdk-go, run `make pin-modules` and commit the result")
+		}
 		t.Fatalf("%s\nerror %v, want %q in:\n%s", script, err, want, output)
 	}
 	return strings.TrimSpace(string(output))
