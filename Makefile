@@ -24,7 +24,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unkn
 REQUIRE     := tools/make/require.sh
 export PATH := $(PATH):/usr/sbin:$(ROOT)/.cache/programs/bin
 
-include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.mk conformance.mk generate.mk soak.mk bench.mk tracing.mk integrations.mk deploy.mk operator.mk formats.mk steps.mk)
+include $(addprefix tools/make/,tools.mk go.mk python.mk java.mk ts.mk console.mk conformance.mk generate.mk soak.mk bench.mk tracing.mk integrations.mk deploy.mk operator.mk formats.mk steps.mk race.mk)
 
 ## Build and run
 
@@ -68,29 +68,25 @@ clean: ## Remove binaries, tools and test output. Keeps ./holdfast-data.
 
 SUITES := server go python java ts console conformance
 SUITE  ?= $(SUITES)
+# The number of steps that `make test` and `make e2e` run at a time.
 JOBS   ?= 3
 
 .PHONY: test
-test: ## Test the server, SDKs and core conformance. SUITE=server|go|python|java|ts|console|conformance.
+test: ## Test the server and the SDKs. SUITE=server|go|python|java|ts|console|conformance.
 	$(if $(filter-out $(SUITES),$(SUITE)),$(error SUITE must be one or more of: $(SUITES)))
 	@+$(call run-steps,$(JOBS),$(SUITE:%=%-test))
 
 .PHONY: lint
 lint: ## Run all linters, and check documents, generated files and API compatibility.
-	@+$(call run-steps,1,go-lint operator-lint python-lint java-lint ts-lint console-lint proto-lint docs-check clauses realtime-check mutants-check tools-test bench-check generate-check)
-
-E2E_STEPS := chaos-quick server-e2e realtime-e2e python-e2e java-e2e ts-e2e console-e2e openapi-test integrations-java \
-             integrations-python adapters-test operator-e2e install-e2e earlier-drivers
-# Otherwise make would start the longest steps last, because they wait for these builds.
-$(E2E_STEPS:%=step-%): | build chaos-build earlier-build
+	@+$(call run-steps,2,$(LINT_STEPS))
 
 .PHONY: e2e
-e2e: ## Run the browser, packaging, OpenAPI, monitoring, crash and short chaos tests, and the other conformance cases. Requires the programs in .ci/run.
-	@+$(call run-steps,2,$(E2E_STEPS) conformance-e2e earlier-sdks-e2e redis-proxy-e2e)
+e2e: ## Run the tests that use real time: conformance, browser, packaging, monitoring, crashes and short chaos. Requires the programs in .ci/run.
+	@+$(call run-steps,$(JOBS),$(E2E_STEPS))
 
 .PHONY: race-quick
 race-quick: ## Test the concurrent packages of the server and the Go SDK with the race detector. Requires a C compiler.
-	@+$(call run-steps,1,go-race-concurrent)
+	@+$(call run-steps,1,$(RACE_QUICK_STEPS))
 
 ## Longer runs
 
@@ -121,7 +117,8 @@ deploy-test: ## Test the packages, image, Helm chart, operator, AWS module, prox
 govulncheck: go-vulncheck ## Check the Go dependencies and the release's toolchain for known vulnerabilities. Requires the network.
 
 .PHONY: race
-race: go-race ## Run all Go tests with the race detector. Requires a C compiler.
+race: ## Run all Go tests with the race detector. Requires a C compiler.
+	@+$(call run-steps,1,$(RACE_STEPS))
 
 .PHONY: conformance
 conformance: conformance-drivers ## Run every conformance case with every pair of SDKs, on 1 and 3 nodes.

@@ -7,7 +7,7 @@ CONFORMANCE      := bin/holdfast-conformance run --sdk $(CONFORMANCE_SDKS) --tim
 # Build the runner and the Go driver.
 .PHONY: conformance-build
 conformance-build: build
-	go -C conformance build -o $(ROOT)/bin/ ./cmd/holdfast-conformance
+	go -C conformance build -o $(ROOT)/bin/ ./cmd/holdfast-conformance ./cmd/mixed-run
 	go -C conformance build -o $(ROOT)/bin/driver-go ./drivers/go
 
 .PHONY: conformance-drivers
@@ -25,7 +25,7 @@ conformance-e2e: conformance-drivers
 	$(CONFORMANCE) --min-level standard --nodes min --pairs=false --one-flavor --out .cache/conformance/other
 
 # Run all SDKs against one semaphore and one table of dining philosophers while killing leaders, and then as one partition group.
-MIXED_RUN := go run ./conformance/cmd/mixed-run -sdk $(CONFORMANCE_SDKS)
+MIXED_RUN := bin/mixed-run -sdk $(CONFORMANCE_SDKS)
 .PHONY: mixed-run
 mixed-run: conformance-drivers
 	$(MIXED_RUN)
@@ -33,7 +33,9 @@ mixed-run: conformance-drivers
 OPENAPI_VENV := .cache/openapi-venv
 
 # Validate real responses against the OpenAPI document with Schemathesis.
-.PHONY: openapi-test
+.PHONY: openapi-setup openapi-test
+openapi-setup: $(OPENAPI_VENV)/ready
+
 openapi-test: build $(OPENAPI_VENV)/ready
 	cd $(OPENAPI_VENV) && bin/python -B -m pytest -q -p no:cacheprovider $(ROOT)/conformance/openapi
 

@@ -26,6 +26,9 @@ $(CONSOLE_READY): $(CONSOLE)/package.json $(CONSOLE)/package-lock.json
 	cd $(CONSOLE) && npm ci --loglevel error --include dev --ignore-scripts --no-audit --no-fund
 	@touch $@
 
+.PHONY: console-setup
+console-setup: $(CONSOLE_READY)
+
 .PHONY: console-test
 console-test: $(CONSOLE_READY)
 	cd $(CONSOLE) && npm run --silent test

@@ -4,7 +4,7 @@ MODULES       := proto server server/test sdk-go sdk-go/integration conformance 
 GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml
 # go-lint runs vet.
 GO_TEST       := go test -vet=off
-E2E_PACKAGES  := server/test/(chaos|crash|formats|history|cmd|monitoring|recovery|security|sharding|stats)
+E2E_PACKAGES  := server/test/(chaos|crash|formats|history|lite|cmd|monitoring|recovery|security|sharding|stats)
 # Only deploy-test, install-e2e and overload run these.
 SEPARATE_PACKAGES := server/test/(deploy/|install|overload)
 
@@ -19,25 +19,41 @@ GO_TEST_PACKAGES     := $$(go list -find ./sdk-go/... ./sdk-go/integration/... .
 # `make test` skips the tests in this list, and `make e2e` runs them.
 REALTIME_LIST  := tools/make/realtime-tests.txt
 REALTIME_TESTS := "^($$(awk '/^[a-z]/ { print $$2 }' $(REALTIME_LIST) | paste -sd '|' -))\$$"
+REALTIME_PACKAGES := $$(awk '/^[a-z]/ { print "./" $$1 }' $(REALTIME_LIST) | uniq)
 
 .PHONY: server-test
 server-test:
 	$(GO_TEST) -skip $(REALTIME_TESTS) $(SERVER_TEST_PACKAGES)
 
-.PHONY: realtime-e2e
-realtime-e2e: build
-	$(GO_TEST) -count=1 -run $(REALTIME_TESTS) $$(awk '/^[a-z]/ { print "./" $$1 }' $(REALTIME_LIST) | uniq)
+# Tests that use real time are compiled before any of them starts, and so are the servers that they run.
+GO_TESTS := $(ROOT)/tools/make/go-tests.sh
+realtime-e2e server-e2e floods-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
+realtime-e2e server-e2e: export HOLDFAST_PREBUILT := $(ROOT)/bin
+
+.PHONY: realtime-build realtime-e2e
+realtime-build:
+	@$(GO_TESTS) build realtime $(REALTIME_PACKAGES)
+
+realtime-e2e: build realtime-build
+	@$(GO_TESTS) run realtime 2 -test.run $(REALTIME_TESTS)
 
 # realtime-why prints how each test reaches real time.
 .PHONY: realtime-check realtime-update realtime-why
 realtime-check realtime-update realtime-why: realtime-%:
 	@$(PROJECT_TOOL) ./realtime $(filter-out -check,-$*) $(ROOT) $(SERVER_TEST_PACKAGES) $(GO_TEST_PACKAGES)
 
-# Results are not cached, because Go does not know that they depend on the server binary.
-.PHONY: server-e2e floods-e2e
-server-e2e floods-e2e: export HOLDFAST_BIN := $(ROOT)/bin/holdfast
-server-e2e: build object-servers earlier-build
-	$(GO_TEST) -count=1 -skip TestMemoryStaysBounded $$(go list ./server/test/... | grep -E '$(E2E_PACKAGES)')
+SERVER_E2E_PACKAGES := $$(go list -find ./server/test/... | grep -E '$(E2E_PACKAGES)')
+SERVER_E2E_NEEDS    := build object-servers earlier-build next-build chaos-build failpoints-build lite-build
+
+.PHONY: server-e2e-build server-e2e floods-e2e next-build
+server-e2e-build:
+	@$(GO_TESTS) build server $(SERVER_E2E_PACKAGES)
+
+server-e2e: $(SERVER_E2E_NEEDS) server-e2e-build
+	@$(GO_TESTS) run server 2 -test.skip TestMemoryStaysBounded
+
+next-build: console-build
+	go run ./server/test/cmd/holdfast-next $(ROOT)/bin/holdfast-next
 
 # The 28 floods of TestMemoryStaysBounded take several minutes.
 floods-e2e: build
@@ -61,10 +77,13 @@ tools/emulators/node_modules/ready: tools/emulators/package-lock.json
 go-test:
 	$(GO_TEST) -skip $(REALTIME_TESTS) $(GO_TEST_PACKAGES)
 
+.PHONY: adapters-build adapters-test
+adapters-build:
+	@for module in $(notdir $(ADAPTERS)); do cd $(ROOT)/sdk-go/$$module; $(ADAPTER_ENV) $(GO_TESTS) build $$module ./...; done
+
 # The tests mostly wait for grants to expire.
-.PHONY: adapters-test
-adapters-test: build
-	for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(ADAPTER_ENV) $(GO_TEST) -count=1 -parallel 16 ./...; done
+adapters-test: build adapters-build
+	@for module in $(notdir $(ADAPTERS)); do $(GO_TESTS) run $$module 1 -test.parallel 16; done
 
 # The type check for macOS covers the files that Linux excludes.
 # The last commands verify that each module lists its dependencies without relying on go.work.
@@ -91,44 +110,6 @@ current-pins:
 .PHONY: install-e2e
 install-e2e:
 	$(GO_TEST) -count=1 ./server/test/install
-
-# The race detector can crash when two threads fire timers in one synctest bubble
-# (golang/go#78156), so packages that use synctest run with -cpu 1. Races are still detected,
-# because detection relies on happens-before order and not on parallel execution.
-TEST_IMPORTS := go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}'
-RACE_TEST    := CGO_ENABLED=1 xargs -r $(GO_TEST) -race -count=1 -timeout 30m
-race-test     = $(TEST_IMPORTS) $(1) | grep -Ev '^[^ ]*$(SEPARATE_PACKAGES)' | awk '!/testing\/synctest/ { print $$1 }' | $(RACE_TEST) || status=1; \
-                $(TEST_IMPORTS) $(1) | awk '/testing\/synctest/ { print $$1 }' | $(RACE_TEST) -cpu 1 || status=1
-
-# CI checks the product's packages that share state between goroutines. go-race checks all packages.
-CONCURRENT_PACKAGES := ./sdk-go/... $(addprefix ./server/internal/,serve redisproxy rpc $(addprefix rpc/,admission guard overload ratelimit router waiters) \
-	replication/... $(addprefix journal/,audit history lockorder stats watch) \
-	$(addprefix cluster/,backup directory keyrotation membership standby) \
-	security/auth/authn security/certstore security/encryption telemetry/metrics telemetry/tracing)
-
-.PHONY: go-race-concurrent
-go-race-concurrent:
-	@status=0; $(call race-test,$(CONCURRENT_PACKAGES)); exit $$status
-
-# Fills the Go build cache and the linter's cache for `make lint` and `make race-quick`, and runs no tests.
-.PHONY: precompile precompile-tests
-precompile: precompile-tests go-lint operator-lint $(BUF) plugins
-
-precompile-tests:
-	CGO_ENABLED=1 go list -race -test -export $(CONCURRENT_PACKAGES) > /dev/null
-	$(BENCH) list -test -export ./... > /dev/null
-
-# Under the race detector, these packages need two cores, so they run one at a time.
-BUSY_PACKAGES := ./server/test/security/tenants ./sdk-go/integration
-
-.PHONY: go-race
-go-race: SEPARATE_PACKAGES := ($(SEPARATE_PACKAGES)$(subst $() ,,$(BUSY_PACKAGES:./%=|%)))
-go-race: build object-servers earlier-build
-	@status=0; echo $(BUSY_PACKAGES) | $(RACE_TEST) -p 1 || status=1; \
-	$(call race-test,$(MODULES:%=./%/...)); export GOWORK=off; \
-	for module in tools/project conformance/bench; do cd $(ROOT)/$$module; $(call race-test,./...); done; \
-	export $(ADAPTER_ENV); for module in $(ADAPTERS); do cd $(ROOT)/$$module; $(call race-test,./...); done; \
-	exit $$status
 
 # VULN_DB can be the URL of a mirror, or the file:// URL of a copy.
 GOVULNCHECK = .bin/govulncheck $(if $(VULN_DB),-db '$(VULN_DB)')

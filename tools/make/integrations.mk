@@ -29,7 +29,7 @@ REDIS_CACHE   := .cache/redis-clients
 # After `build`, only three packages are compiled again.
 .PHONY: testcommands-build
 testcommands-build: build
-	go -C server build -tags testcommands -ldflags "-s -w" -o $(ROOT)/bin/holdfast-testcommands ./cmd/holdfast
+	go -C server build -tags $(TAGS),testcommands -ldflags "-s -w" -o $(ROOT)/bin/holdfast-testcommands ./cmd/holdfast
 
 # Test the Redis proxy with real lock libraries. Requires `redis-server` on PATH, as the control.
 .PHONY: redis-proxy-e2e
@@ -49,11 +49,12 @@ $(REDIS_CACHE)/ready: $(REDIS_CLIENTS)/requirements.txt $(wildcard $(REDIS_CLIEN
 	cd $(REDIS_CLIENTS)/node && npm ci --silent --ignore-scripts --no-audit --no-fund
 	@touch $@
 
-# The libraries' tests have deadlines of a few milliseconds, so no other step runs beside them.
-step-redis-proxy-e2e: build python-setup $(FRAMEWORKS)/ready | step-conformance-e2e
-step-integrations-python: build python-setup $(FRAMEWORKS)/ready
-step-integrations-schedulers: build python-setup ts-setup $(FRAMEWORKS)/ready
-step-integrations-postgres: build python-setup java-driver ts-setup $(FRAMEWORKS)/ready
+.PHONY: frameworks-setup redis-clients-setup
+frameworks-setup: $(FRAMEWORKS)/ready
+redis-clients-setup: $(REDIS_CACHE)/ready
+
+step-integrations-schedulers step-integrations-postgres: step-build step-ts-setup step-frameworks-setup
+step-integrations-postgres: step-java-driver
 
 $(FRAMEWORKS)/ready: $(INTEGRATION_TESTS)/requirements.txt .python-version | python-setup
 	rm -rf $(@D)

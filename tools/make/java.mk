@@ -15,11 +15,19 @@ java-driver:
 java-test: build
 	$(MVN) test -DexcludedGroups=e2e
 
+# Compile the tests of java-e2e and integrations-java.
+.PHONY: java-e2e-build
+java-e2e-build:
+	$(MVN) -Pintegrations test-compile
+
 # Run the tests that need real time, sockets, processes or garbage collection, the examples and the README snippets.
-# Then follow the README's install steps.
 .PHONY: java-e2e
 java-e2e: build
 	$(MVN) test -Dgroups=e2e
+
+# Follow the README's install steps.
+.PHONY: java-package-test
+java-package-test: build
 	sdk-java/check-package.sh
 
 # Test the ShedLock and Spring modules on the oldest and latest framework versions, and their example.

@@ -27,16 +27,20 @@ operator-programs:
 OPERATOR_LONG_TESTS := TestVotersScaleOneAtATime|TestRestoreRunsOnlyWhenAsked|TestFirstInstallCanBeCorrected|TestGatewaysFollowTheAutoscaler
 OPERATOR_LONG_TESTS := $(OPERATOR_LONG_TESTS)|TestClaimsWithoutLabelsAreNotLost|TestAdminTokenCanMoveToAnotherSecret
 OPERATOR_LONG_TESTS := $(OPERATOR_LONG_TESTS)|TestRefusedConfigCheckKeepsThePreviousValues
-OPERATOR_TEST        = cd $(OPERATOR) && HOLDFAST_BIN=$(ROOT)/bin/holdfast $(OPERATOR_ENV) $(GO_TEST) -count=1 -parallel 4 -timeout 30m
+OPERATOR_TEST        = HOLDFAST_BIN=$(ROOT)/bin/holdfast $(GO_TESTS) run operator 2 -test.parallel 4 -test.timeout 30m
 DEPLOY_TESTS        += operator-long-test
 
+.PHONY: operator-build
+operator-build:
+	@cd $(OPERATOR) && $(OPERATOR_ENV) $(GO_TESTS) build operator ./...
+
 .PHONY: operator-e2e
-operator-e2e: build operator-programs
-	$(OPERATOR_TEST) -skip '$(OPERATOR_LONG_TESTS)' ./...
+operator-e2e: build operator-programs operator-build
+	$(OPERATOR_TEST) -test.skip '$(OPERATOR_LONG_TESTS)'
 
 .PHONY: operator-long-test
-operator-long-test: build operator-programs
-	$(OPERATOR_TEST) -run '$(OPERATOR_LONG_TESTS)' ./test
+operator-long-test: build operator-programs operator-build
+	$(OPERATOR_TEST) -test.run '$(OPERATOR_LONG_TESTS)'
 
 .PHONY: operator-lint
 operator-lint: .bin/golangci-lint

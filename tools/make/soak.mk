@@ -32,12 +32,12 @@ sim-leaders:
 # Some faults require root, strace and iptables-legacy. The report lists those that were unavailable.
 .PHONY: chaos-build
 chaos-build: build
-	go -C server build -tags clockshift -o $(ROOT)/bin/holdfast-clockshift ./cmd/holdfast
-	go -C server/test build -o $(ROOT)/bin/ ./cmd/holdfast-chaos
+	go -C server build -tags $(TAGS),clockshift -ldflags '-s -w' -o $(ROOT)/bin/holdfast-clockshift ./cmd/holdfast
+	go -C server/test build -ldflags '-s -w' -o $(ROOT)/bin/ ./cmd/holdfast-chaos
 
 .PHONY: failpoints-build
 failpoints-build: console-build
-	go -C server build -tags failpoints -o $(ROOT)/bin/holdfast-failpoints ./cmd/holdfast
+	go -C server build -tags $(TAGS),failpoints -ldflags '-s -w' -o $(ROOT)/bin/holdfast-failpoints ./cmd/holdfast
 
 # Inject the main faults with a fixed seed, and then other faults with a random seed.
 .PHONY: chaos-quick
@@ -67,7 +67,7 @@ chaos-leaders: chaos-build
 # Verify that full load for the duration LOAD causes no election. Requires an idle machine.
 .PHONY: leader-stability
 leader-stability:
-	$(LONG_TEST) ./internal/replication/raftnode -tags soak -run TestLeaderStaysUnderFullLoad -args -leader-load $(LOAD)
+	$(LONG_TEST) ./internal/replication/raftnode -tags $(TAGS),soak -run TestLeaderStaysUnderFullLoad -args -leader-load $(LOAD)
 
 # Flip BITS bits in a node's data files, one at a time.
 .PHONY: bit-flips

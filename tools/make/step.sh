@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # step.sh run NAME COMMAND...  runs COMMAND, records its result, and then prints its output.
+# step.sh passed NAME...       fails unless all of these steps have passed.
+# step.sh old-targets          prints the flags that keep make from repeating a step that has passed.
+# step.sh durations            prints every step in .cache/logs/durations, the longest first.
 # step.sh summary NAME...      prints the recorded results and fails unless all of them passed.
 # step.sh resume DIR NAME...   makes each target that has not yet passed according to DIR, and prints the summary.
 set -euo pipefail
@@ -13,11 +16,35 @@ run() {
 	echo "=== RUN  $name (output: $logs/$name.log)"
 	"$@" > "$logs/$name.log" 2>&1 || result=FAIL
 	echo "$result $SECONDS" > "$logs/$name.result"
+	echo "$SECONDS $result $name" >> "$logs/durations"
 	cat "$logs/$name.log"
 	echo "=== $result $name (${SECONDS}s)"
 }
 
+passed() {
+	local name
+	for name in "$@"; do grep -qs '^PASS' "$logs/$name.result" || return 1; done
+}
+
+recorded() { find "$logs" -maxdepth 1 -name '*.result' 2> /dev/null | sed 's|.*/||; s|\.result$||' | sort || true; }
+
+old-targets() {
+	local name
+	for name in $(recorded); do ! passed "$name" || echo "--old-file=$name"; done
+}
+
+durations() {
+	printf '\nDurations\n'
+	sort -rn "$logs/durations" | awk '{ printf "  %s  %-24s %4ss\n", $2, $3, $1 }'
+}
+
+# summary adds the steps that ran as prerequisites.
 summary() {
+	# shellcheck disable=SC2046 # The names have no spaces.
+	report $(recorded | grep -Fxv "$(printf '%s\n' "$@")") "$@"
+}
+
+report() {
 	local name result seconds passed=0
 	# A CI system may keep only the end of the output.
 	for name in "$@"; do
@@ -30,10 +57,10 @@ summary() {
 	for name in "$@"; do
 		if [[ -f $logs/$name.result ]]; then
 			read -r result seconds < "$logs/$name.result"
-			printf '  %s  %-18s %4ss  %s\n' "$result" "$name" "$seconds" "$logs/$name.log"
+			printf '  %s  %-24s %4ss  %s\n' "$result" "$name" "$seconds" "$logs/$name.log"
 			[[ $result != PASS ]] || passed=$((passed + 1))
 		else
-			printf '  FAIL  %-18s not run: a prerequisite failed; see the errors above\n' "$name"
+			printf '  FAIL  %-24s not run: a prerequisite failed; see the errors above\n' "$name"
 		fi
 	done
 	echo "$passed of $# steps passed"
@@ -45,9 +72,9 @@ resume() {
 	logs=$1
 	shift
 	for name in "$@"; do
-		grep -qs '^PASS' "$logs/$name.result" || run "$name" "${MAKE:-make}" "$name"
+		passed "$name" || run "$name" "${MAKE:-make}" "$name"
 	done
-	summary "$@"
+	report "$@"
 }
 
 "$@"

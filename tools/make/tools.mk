@@ -11,6 +11,9 @@ BUILD_TOOL   = GOWORK=off GOGC=400 go -C $(<D) build $(UNOPTIMIZED) -gcflags=std
 .PHONY: plugins
 plugins: .bin/protoc-gen-go .bin/protoc-gen-go-vtproto .bin/protoc-gen-connect-go .bin/protoc-gen-connect-openapi
 
+.PHONY: linter-build
+linter-build: .bin/golangci-lint
+
 .bin/buf: tools/buf/go.mod tools/buf/go.sum
 	$(BUILD_TOOL) github.com/bufbuild/buf/cmd/buf
 

@@ -4,9 +4,9 @@ TRACING_CLIENTS := server/test/tracing/testdata
 
 .PHONY: tracing-e2e
 tracing-e2e: build python-setup java-driver ts-setup .bin/otelcol .cache/tracing/ready
-	$(GO_TEST) -count=1 -tags tracing ./server/test/tracing
+	$(GO_TEST) -count=1 -tags $(TAGS),tracing ./server/test/tracing
 
-step-tracing-e2e: build python-setup java-driver ts-setup
+step-tracing-e2e: step-build step-python-setup step-java-driver step-ts-setup
 
 .bin/otelcol: $(wildcard tools/otelcol/*)
 	$(BUILD_TOOL) .

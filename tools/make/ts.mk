@@ -18,10 +18,14 @@ $(TS_READY): sdk-ts/package.json sdk-ts/package-lock.json
 ts-test: build ts-setup
 	cd sdk-ts && npm run --silent test
 
+.PHONY: ts-e2e-build
+ts-e2e-build: ts-setup sdk-ts/test/runtimes/node_modules/ready
+	cd sdk-ts && npm run --silent build:test
+
 # Requires Chromium on PATH, or its location in CHROMIUM.
 .PHONY: ts-e2e
-ts-e2e: build ts-setup sdk-ts/test/runtimes/node_modules/ready
-	cd sdk-ts && npm run --silent test:e2e
+ts-e2e: build ts-e2e-build
+	cd sdk-ts && npm run --silent run:e2e
 
 sdk-ts/test/runtimes/node_modules/ready: sdk-ts/test/runtimes/package-lock.json
 	cd sdk-ts/test/runtimes && npm ci --silent --ignore-scripts --no-audit --no-fund

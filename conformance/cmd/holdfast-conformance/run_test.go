@@ -28,7 +28,11 @@ func build(t *testing.T, module, pkg string) string {
 // startExternalServer starts a server for use with --server and returns its URL.
 func startExternalServer(t *testing.T) string {
 	t.Helper()
-	c, err := servers.Start(context.Background(), build(t, "server", "./cmd/holdfast"), 1)
+	binary := os.Getenv("HOLDFAST_BIN")
+	if binary == "" {
+		binary = build(t, "server", "./cmd/holdfast")
+	}
+	c, err := servers.Start(context.Background(), binary, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

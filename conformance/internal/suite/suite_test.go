@@ -45,12 +45,15 @@ func TestMain(m *testing.M) {
 func sharedServer(t *testing.T) string {
 	t.Helper()
 	server.Do(func() {
-		binary := filepath.Join(t.TempDir(), "holdfast")
-		build := exec.Command("go", "build", "-o", binary, "./cmd/holdfast")
-		build.Dir = "../../../server"
-		if out, err := build.CombinedOutput(); err != nil {
-			server.err = fmt.Errorf("%w\n%s", err, out)
-			return
+		binary := os.Getenv("HOLDFAST_BIN")
+		if binary == "" {
+			binary = filepath.Join(t.TempDir(), "holdfast")
+			build := exec.Command("go", "build", "-o", binary, "./cmd/holdfast")
+			build.Dir = "../../../server"
+			if out, err := build.CombinedOutput(); err != nil {
+				server.err = fmt.Errorf("%w\n%s", err, out)
+				return
+			}
 		}
 		server.cluster, server.err = servers.Start(context.Background(), binary, 1)
 	})

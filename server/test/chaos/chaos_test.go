@@ -24,10 +24,14 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/failpoint"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
 // build compiles holdfast and holdfast-chaos and returns their paths.
 func build(t *testing.T) (server, self string) {
+	if server := testbinary.Prebuilt("holdfast"); server != "" {
+		return server, testbinary.Prebuilt("holdfast-chaos")
+	}
 	dir := t.TempDir()
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir+"/",
 		"github.com/holdfast-dev/holdfast/server/cmd/holdfast",

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
 var (
@@ -133,6 +134,9 @@ func encryptionArgs(t *testing.T, dir string, node int) []string {
 
 // build compiles the holdfast binary and returns its path.
 func build(t *testing.T) string {
+	if binary := testbinary.Prebuilt("holdfast"); binary != "" {
+		return binary
+	}
 	binary := filepath.Join(t.TempDir(), "holdfast")
 	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary,
 		"github.com/holdfast-dev/holdfast/server/cmd/holdfast").CombinedOutput()

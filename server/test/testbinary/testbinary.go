@@ -10,12 +10,24 @@ import (
 	"testing"
 )
 
+// Prebuilt returns the path of an executable in the directory HOLDFAST_PREBUILT, or "" if that is not set.
+// `make e2e` sets it, so that no compiler runs beside the tests.
+func Prebuilt(name string) string {
+	if dir := os.Getenv("HOLDFAST_PREBUILT"); dir != "" {
+		return filepath.Join(dir, name)
+	}
+	return ""
+}
+
 // Main builds the executable, stores its location in path, runs the tests and removes it. Call it
-// from TestMain. It panics if the build, which uses the given build tags, fails. Without tags, it uses
-// the executable in HOLDFAST_BIN instead if that is set.
+// from TestMain. It panics if the build, which uses the given build tags, fails. It uses the prebuilt
+// holdfast-TAG instead if there is one or, without tags, the executable in HOLDFAST_BIN.
 func Main(m *testing.M, path *string, tags ...string) {
 	*path = os.Getenv("HOLDFAST_BIN")
-	if *path != "" && len(tags) == 0 {
+	if len(tags) > 0 {
+		*path = Prebuilt("holdfast-" + strings.Join(tags, "-"))
+	}
+	if *path != "" {
 		m.Run()
 		return
 	}
@@ -25,11 +37,17 @@ func Main(m *testing.M, path *string, tags ...string) {
 	}
 	defer os.RemoveAll(dir)
 	*path = filepath.Join(dir, "holdfast")
-	// Omitting debug information shortens the link time.
-	build := exec.Command("go", "build", "-ldflags=-w", "-tags="+strings.Join(tags, ","), "-o", *path,
-		"github.com/holdfast-dev/holdfast/server/cmd/holdfast")
-	if out, err := build.CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("build holdfast: %v\n%s", err, out))
+	// The flag replaces the Makefile's tag. Omitting debug information shortens the link time.
+	if err := build(*path, "-ldflags=-w", "-tags=disable_grpc_modules,"+strings.Join(tags, ",")); err != nil {
+		panic(err)
 	}
 	m.Run()
+}
+
+func build(path string, flags ...string) error {
+	args := append(append([]string{"build", "-o", path}, flags...), "github.com/holdfast-dev/holdfast/server/cmd/holdfast")
+	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("build holdfast: %w\n%s", err, out)
+	}
+	return nil
 }

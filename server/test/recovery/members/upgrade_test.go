@@ -1,51 +1,24 @@
 package members
 
 import (
-	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
+	"github.com/holdfast-dev/holdfast/server/test/testbinary"
 )
 
 const current = lockcmd.MaxSemanticsVersion
 
-// nextRelease lists edits to package locktable that add a semantics version and a replicated field, as a
-// release would. Once that version is active, snapshots and state hashes differ from this build's.
-var nextRelease = []struct{ file, after, insert string }{
-	{"lockcmd/version.go", fmt.Sprint("const MaxSemanticsVersion = Version", current), " + 1"},
-	{"internal/encoding/extension.go", "\n\tFirstUnknownTag", " = ExtNext + 1\nExtNext ExtensionTag = iota"},
-	{"internal/state/encode.go", "e.Extension(encoding.ExtMemoryFull, g.MemoryFull)", "\ne.Extension(encoding.ExtNext, g.Version == lockcmd.MaxSemanticsVersion)"},
-	{"internal/state/decode.go", "g.MemoryFull = d.Extension(encoding.ExtMemoryFull)", "\nd.Extension(encoding.ExtNext)"},
-}
-
-// buildNextRelease compiles the server with the edits in nextRelease, and returns its path.
+// buildNextRelease returns the path of a server with one more semantics version.
 func buildNextRelease(t *testing.T) string {
-	dir, replace := t.TempDir(), map[string]string{}
-	for _, edit := range nextRelease {
-		path, err := filepath.Abs(filepath.Join("../../../internal/locktable", edit.file))
-		check(t, err)
-		source, err := os.ReadFile(path)
-		check(t, err)
-		if n := strings.Count(string(source), edit.after); n != 1 {
-			t.Fatalf("%s contains %q %d times, want once", edit.file, edit.after, n)
-		}
-		replace[path] = filepath.Join(dir, filepath.Base(edit.file))
-		check(t, os.WriteFile(replace[path], []byte(strings.Replace(string(source), edit.after, edit.after+edit.insert, 1)), 0o600))
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	check(t, err)
-	overlayFile, path := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "holdfast")
-	check(t, os.WriteFile(overlayFile, overlay, 0o600))
-	build := exec.Command("go", "build", "-overlay", overlayFile, "-ldflags=-w -X main.version=next", "-o", path,
-		"github.com/holdfast-dev/holdfast/server/cmd/holdfast")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the next release: %v\n%s", err, out)
+	path := testbinary.Prebuilt("holdfast-next")
+	if path == "" {
+		path = filepath.Join(t.TempDir(), "holdfast")
+		check(t, testbinary.BuildNextRelease(path))
 	}
 	return path
 }
