@@ -18,19 +18,19 @@ keep) # go test calls this in the package's directory.
 	package=$(pwd -P)
 	package=${package#"$root"/}
 	mkdir -p "$dir/$package"
-	cp "$3" "$dir/$package/test"
+	cp "$3" "$dir/$package/package.test"
 	;;
 run)
-	packages=$(cd "$dir" && find . -type f -name test | sed 's|^\./||; s|/test$||' | sort)
+	packages=$(cd "$dir" && find . -name package.test | sed 's|^\./||; s|/package.test$||' | sort)
 	[[ -n $packages ]] || { echo "$dir has no tests" >&2; exit 1; }
 	xargs -P "$3" -I '{}' "$script" package "$set" '{}' "${@:4}" <<< "$packages"
 	;;
 package)
 	cd "$root/$3"
-	if "$dir/$3/test" -test.paniconexit0 -test.timeout 10m "${@:4}" > "$dir/$3/log" 2>&1; then
+	if "$dir/$3/package.test" -test.paniconexit0 -test.timeout 10m "${@:4}" > "$dir/$3/package.log" 2>&1; then
 		printf 'ok    %-60s %4ss\n' "$3" "$SECONDS"
 	else
-		cat "$dir/$3/log"
+		cat "$dir/$3/package.log"
 		printf 'FAIL  %-60s %4ss\n' "$3" "$SECONDS"
 		exit 1
 	fi
