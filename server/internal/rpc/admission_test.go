@@ -30,20 +30,12 @@ func budgetForTransfers(n int64) *admission.Budget {
 	return admission.NewBudget((n*admission.CallBytes + admission.CallBytes/2) * 10)
 }
 
-// waitInFlight waits until want transfers are in flight. For 0, their bytes must be returned too.
-func waitInFlight(t *testing.T, budget *admission.Budget, want int) {
+// wantInFlight checks that want transfers are in flight once the server is idle. For 0, their bytes must be returned too.
+func wantInFlight(t *testing.T, budget *admission.Budget, want int) {
 	t.Helper()
-	tick, timeout := time.Tick(time.Millisecond), time.After(10*time.Second)
-	for {
-		stats := budget.Stats()
-		if stats.InFlight == want && (want > 0 || stats.InFlightBytes == 0) {
-			return
-		}
-		select {
-		case <-tick:
-		case <-timeout:
-			t.Fatalf("got %+v, want %d transfers in flight", stats, want)
-		}
+	synctest.Wait()
+	if stats := budget.Stats(); stats.InFlight != want || want == 0 && stats.InFlightBytes != 0 {
+		t.Fatalf("got %+v, want %d transfers in flight", stats, want)
 	}
 }
 
@@ -68,7 +60,7 @@ func TestOldestRequestIsEvicted(t *testing.T) {
 		{holdfastv1connect.SessionServiceEventsProcedure, connectStreamType, envelope(&v1.EventsRequest{})},
 	} {
 		for _, version := range []int{1, 2} {
-			t.Run(fmt.Sprintf("%s over HTTP %d", call.contentType, version), func(t *testing.T) {
+			runInBubble(t, fmt.Sprintf("%s over HTTP %d", call.contentType, version), func(t *testing.T) {
 				budget := budgetForTransfers(2)
 				s := New(Config{Node: panickingNode{}, Observer: rpctest.NopObserver{}, Logger: slog.New(slog.DiscardHandler), Budget: budget})
 				url, client := startServer(t, NewHTTPServer(s.Handler()), version)
@@ -83,9 +75,9 @@ func TestOldestRequestIsEvicted(t *testing.T) {
 					return bodyWriter, result
 				}
 				_, oldest := startRequest()
-				waitInFlight(t, budget, 1)
+				wantInFlight(t, budget, 1)
 				bodyWriter, second := startRequest()
-				waitInFlight(t, budget, 2)
+				wantInFlight(t, budget, 2)
 				thirdWriter, third := startRequest()
 				if got := <-oldest; !strings.Contains(got, "oldest request dropped") || budget.Stats().Shed != 1 {
 					t.Errorf("shed %d calls, want 1; the oldest request got %s", budget.Stats().Shed, got)
@@ -97,7 +89,7 @@ func TestOldestRequestIsEvicted(t *testing.T) {
 						t.Errorf("newer request: got %s, want a validation error", got)
 					}
 				}
-				waitInFlight(t, budget, 0)
+				wantInFlight(t, budget, 0)
 			})
 		}
 	}
@@ -105,34 +97,35 @@ func TestOldestRequestIsEvicted(t *testing.T) {
 
 // HF-10.6: a response that its client does not read must not stay in memory indefinitely.
 func TestOldestResponseIsEvicted(t *testing.T) {
-	t.Parallel()
-	payload := bytes.Repeat([]byte("x"), 32<<20) // exceeds the socket buffers
-	for _, version := range []int{1, 2} {
-		budget, written := budgetForTransfers(2), make(chan error, 1)
-		filter := newTestFilter(budget, func(w http.ResponseWriter, _ *http.Request) {
-			_, err := w.Write(payload)
-			written <- err
-		})
-		url, client := startServer(t, NewHTTPServer(filter), version)
-		var bodies [2]io.Reader
-		for i := range bodies {
-			resp, err := client.Post(url, "application/proto", nil)
-			if err != nil {
-				t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		payload := bytes.Repeat([]byte("x"), 32<<20) // exceeds the buffers of the connection
+		for _, version := range []int{1, 2} {
+			budget, written := budgetForTransfers(2), make(chan error, 1)
+			filter := newTestFilter(budget, func(w http.ResponseWriter, _ *http.Request) {
+				_, err := w.Write(payload)
+				written <- err
+			})
+			url, client := startServer(t, NewHTTPServer(filter), version)
+			var bodies [2]io.Reader
+			for i := range bodies {
+				resp, err := client.Post(url, "application/proto", nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				t.Cleanup(func() { _ = resp.Body.Close() })
+				bodies[i] = resp.Body
 			}
-			t.Cleanup(func() { _ = resp.Body.Close() })
-			bodies[i] = resp.Body
-		}
-		if <-written == nil {
-			t.Errorf("HTTP/%d: writing the unread response succeeded, want eviction", version)
-		}
-		for i, complete := range []bool{false, true} {
-			if n, err := io.Copy(io.Discard, bodies[i]); (err == nil) != complete || (int(n) == len(payload)) != complete {
-				t.Errorf("HTTP/%d: response %d: read %d bytes, error %v; want complete = %t", version, i, n, err, complete)
+			if <-written == nil {
+				t.Errorf("HTTP/%d: writing the unread response succeeded, want eviction", version)
 			}
+			for i, complete := range []bool{false, true} {
+				if n, err := io.Copy(io.Discard, bodies[i]); (err == nil) != complete || (int(n) == len(payload)) != complete {
+					t.Errorf("HTTP/%d: response %d: read %d bytes, error %v; want complete = %t", version, i, n, err, complete)
+				}
+			}
+			wantInFlight(t, budget, 0)
 		}
-		waitInFlight(t, budget, 0)
-	}
+	})
 }
 
 // HF-10.6: large headers reduce the capacity for streams while their request lasts, but the request
@@ -169,44 +162,46 @@ func TestLargeHeadersCountAgainstBudget(t *testing.T) {
 
 // HF-10.6: large bodies, which are expensive to decode, need a permit. Small ones do not.
 func TestLargeRequestsNeedDecodePermit(t *testing.T) {
-	large := envelope(&v1.ExecuteRequest{Operations: []*v1.Operation{
-		{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Metadata: filler(largeProtoBytes)}}},
-	}})
-	for _, c := range []struct {
-		contentType  string
-		small, large []byte
-	}{
-		{"application/json", []byte("{}"), []byte("{" + strings.Repeat(" ", largeJSONBytes) + "}")},
-		{"application/grpc", envelope(&v1.ExecuteRequest{}), large},
-		{"application/proto", nil, large[envelopeHeaderBytes:]},
-	} {
-		budget := admission.NewBudget(100) // so small that each queued request evicts the previous one
-		s := New(Config{Node: panickingNode{}, Observer: rpctest.NopObserver{}, Logger: slog.New(slog.DiscardHandler), Budget: budget})
-		exhaust(t, s.decodeLimiter)
-		url, client := startServer(t, NewHTTPServer(s.Handler()), 2)
-		results := make(chan string, 2)
-		call := func(body []byte) {
-			r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
-				url+holdfastv1connect.LockServiceExecuteProcedure, bytes.NewReader(body))
-			r.Header.Set("Content-Type", c.contentType)
-			results <- roundTripText(client, r)
+	synctest.Test(t, func(t *testing.T) {
+		large := envelope(&v1.ExecuteRequest{Operations: []*v1.Operation{
+			{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Metadata: filler(largeProtoBytes)}}},
+		}})
+		for _, c := range []struct {
+			contentType  string
+			small, large []byte
+		}{
+			{"application/json", []byte("{}"), []byte("{" + strings.Repeat(" ", largeJSONBytes) + "}")},
+			{"application/grpc", envelope(&v1.ExecuteRequest{}), large},
+			{"application/proto", nil, large[envelopeHeaderBytes:]},
+		} {
+			budget := admission.NewBudget(100) // so small that each queued request evicts the previous one
+			s := New(Config{Node: panickingNode{}, Observer: rpctest.NopObserver{}, Logger: slog.New(slog.DiscardHandler), Budget: budget})
+			exhaust(t, s.decodeLimiter)
+			url, client := startServer(t, NewHTTPServer(s.Handler()), 2)
+			results := make(chan string, 2)
+			call := func(body []byte) {
+				r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost,
+					url+holdfastv1connect.LockServiceExecuteProcedure, bytes.NewReader(body))
+				r.Header.Set("Content-Type", c.contentType)
+				results <- roundTripText(client, r)
+			}
+			call(c.small)
+			if got := <-results; !strings.Contains(got, "session_id") {
+				t.Errorf("%s: small request: got %s, want a validation error", c.contentType, got)
+			}
+			go call(c.large)
+			go call(c.large)
+			if got := <-results; !strings.Contains(got, "server overloaded") {
+				t.Errorf("%s: large request: got %s, want RATE_LIMITED", c.contentType, got)
+			}
+			s.decodeLimiter.Release()
+			<-results
+			call(c.large)
+			if got := <-results; !strings.Contains(got, "session_id") {
+				t.Errorf("%s: large request with a free permit: got %s, want a validation error", c.contentType, got)
+			}
 		}
-		call(c.small)
-		if got := <-results; !strings.Contains(got, "session_id") {
-			t.Errorf("%s: small request: got %s, want a validation error", c.contentType, got)
-		}
-		go call(c.large)
-		go call(c.large)
-		if got := <-results; !strings.Contains(got, "server overloaded") {
-			t.Errorf("%s: large request: got %s, want RATE_LIMITED", c.contentType, got)
-		}
-		s.decodeLimiter.Release()
-		<-results
-		call(c.large)
-		if got := <-results; !strings.Contains(got, "session_id") {
-			t.Errorf("%s: large request with a free permit: got %s, want a validation error", c.contentType, got)
-		}
-	}
+	})
 }
 
 // HF-10.6: listings have bounded concurrency and do not delay GetLock. A client that does not read
@@ -257,32 +252,33 @@ func (c stallableConn) Read(p []byte) (int, error) {
 // On HTTP/2, an evicted write stays blocked while the socket is full, so the connection must be
 // closed.
 func TestEvictionClosesStalledHTTP2Connection(t *testing.T) {
-	payload, stop := bytes.Repeat([]byte("x"), 32<<20), new(atomic.Bool)
-	budget, written := budgetForTransfers(2), make(chan error, 2)
-	url, client := startServer(t, NewHTTPServer(newTestFilter(budget, func(w http.ResponseWriter, _ *http.Request) {
-		stop.Store(true)
-		_, err := w.Write(payload)
-		written <- err
-	})), 2)
-	client.Timeout = 0 // The server, not the client, must close the connection.
-	transport := client.Transport.(*http.Transport)
-	transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: len(payload)}
-	transport.DialContext = func(_ context.Context, network, address string) (net.Conn, error) {
-		c, err := net.Dial(network, address)
-		return stallableConn{c, stop, t.Context()}, err
-	}
-	r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, nil)
-	r.Header.Set("Content-Type", "application/proto")
-	go roundTripText(client, r)
-	waitInFlight(t, budget, 1)
-	<-time.After(100 * time.Millisecond)                                               // Let the socket fill. A slow machine cannot cause a false failure.
-	_, _ = budget.Meter(httptest.NewRecorder(), r).Writer().Write(make([]byte, 1<<20)) // evicts the resp
-	select {
-	case err := <-written:
-		if err == nil {
-			t.Error("the write succeeded, want an error")
+	synctest.Test(t, func(t *testing.T) {
+		payload, stop := bytes.Repeat([]byte("x"), 32<<20), new(atomic.Bool)
+		budget, written := budgetForTransfers(2), make(chan error, 2)
+		url, client := startServer(t, NewHTTPServer(newTestFilter(budget, func(w http.ResponseWriter, _ *http.Request) {
+			stop.Store(true)
+			_, err := w.Write(payload)
+			written <- err
+		})), 2)
+		client.Timeout = 0 // The server, not the client, must close the connection.
+		transport := client.Transport.(*http.Transport)
+		transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: len(payload)}
+		transport.DialContext = func(ctx context.Context, kind, address string) (net.Conn, error) {
+			c, err := network.DialContext(ctx, kind, address)
+			return stallableConn{c, stop, t.Context()}, err
 		}
-	case <-time.After(sendTimeout / 3):
-		t.Error("the write is still blocked")
-	}
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, nil)
+		r.Header.Set("Content-Type", "application/proto")
+		go roundTripText(client, r)
+		wantInFlight(t, budget, 1)
+		_, _ = budget.Meter(httptest.NewRecorder(), r).Writer().Write(make([]byte, 1<<20)) // evicts the resp
+		select {
+		case err := <-written:
+			if err == nil {
+				t.Error("the write succeeded, want an error")
+			}
+		case <-time.After(sendTimeout / 3):
+			t.Error("the write is still blocked")
+		}
+	})
 }

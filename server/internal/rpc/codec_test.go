@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"bytes"
-	"runtime"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -23,20 +22,12 @@ func TestCodecDoesNotRetainUnknownFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	data = protowire.AppendBytes(protowire.AppendTag(data, 1000, protowire.BytesType), make([]byte, 1<<20))
-	heap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
+	var request v1.AcquireRequest
+	if err := newTestProtoCodec().UnmarshalRead(t.Context(), bytes.NewBuffer(data), &request); err != nil {
+		t.Fatal(err)
 	}
-	before, requests := heap(), make([]v1.AcquireRequest, 100)
-	for i := range requests {
-		if err := newTestProtoCodec().UnmarshalRead(t.Context(), bytes.NewBuffer(data), &requests[i]); err != nil || requests[i].GetName() != "a/b" {
-			t.Fatal(err)
-		}
+	clear(data) // a field that still pointed into the buffer would change
+	if unknown := request.ProtoReflect().GetUnknown(); request.GetName() != "a/b" || len(unknown) > 0 {
+		t.Errorf("got the name %q and %d bytes of unknown fields, want a/b and none", request.GetName(), len(unknown))
 	}
-	if retained := heap() - before; retained > 50<<20 {
-		t.Errorf("%d requests retain %d MiB", len(requests), retained>>20)
-	}
-	runtime.KeepAlive(requests)
 }

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -22,6 +24,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/watch"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
@@ -81,30 +84,54 @@ func (panickingNode) Submit(context.Context, proposer.Batch) (proposer.Response,
 	panic("unexpected proposal")
 }
 
-// newValidationServer starts a server on which every valid request panics.
-func newValidationServer(t *testing.T) *httptest.Server {
-	t.Helper()
+// network connects the servers and clients of all tests. Each test runs in a synctest bubble.
+var network memnet.Network
+
+// validationHandler returns a handler in which every valid request panics.
+func validationHandler() http.Handler {
 	config := testConfig(panickingNode{})
 	config.Cluster = func() (string, uint32) { panic("unexpected cluster lookup") }
-	server := httptest.NewUnstartedServer(nil)
-	server.Config = NewHTTPServer(New(config).Handler())
-	server.Start()
-	t.Cleanup(server.Close)
-	return server
+	return New(config).Handler()
+}
+
+func startValidationServer(t *testing.T) (url string, client *http.Client) {
+	t.Helper()
+	return startServer(t, NewHTTPServer(validationHandler()), 1)
 }
 
 // startServer starts a server and returns a client for the given major version of HTTP.
-func startServer(t *testing.T, config *http.Server, version int) (url string, client *http.Client) {
+func startServer(t *testing.T, server *http.Server, version int) (url string, client *http.Client) {
 	t.Helper()
-	server := httptest.NewUnstartedServer(nil)
-	server.Config = config
-	server.Start()
-	t.Cleanup(server.Close)
-	transport := &http.Transport{Protocols: new(http.Protocols)}
+	listener, err := network.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go server.Serve(listener)
+	transport := &http.Transport{Protocols: new(http.Protocols), DialContext: network.DialContext}
 	transport.Protocols.SetHTTP1(version == 1)
 	transport.Protocols.SetUnencryptedHTTP2(version == 2)
-	t.Cleanup(transport.CloseIdleConnections)
-	return server.URL, &http.Client{Transport: transport, Timeout: 10 * time.Second}
+	t.Cleanup(func() {
+		transport.CloseIdleConnections()
+		_ = server.Close()
+		time.Sleep(time.Minute) // net/http lingers on a connection that it closes with unread data
+	})
+	return "http://" + listener.Addr().String(), &http.Client{Transport: transport, Timeout: time.Minute}
+}
+
+// dial opens a raw connection to the server at url.
+func dial(t *testing.T, url string) net.Conn {
+	t.Helper()
+	conn, err := network.DialContext(t.Context(), "tcp", strings.TrimPrefix(url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+// runInBubble runs a subtest in virtual time.
+func runInBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
 // tableNode serves stale reads from a real lock table.

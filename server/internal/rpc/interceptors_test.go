@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -36,34 +37,35 @@ func startDenyingServer(t *testing.T, version int) (url string, client *http.Cli
 
 // No combination of method, protocol, encoding and HTTP version may bypass Config.Interceptors.
 func TestInterceptorsSeeEveryMethod(t *testing.T) {
-	t.Parallel()
-	protocols := map[string][]connecthttp.Option{
-		"Connect proto":  nil,
-		"Connect JSON":   {connecthttp.WithProtoJSON()},
-		"gRPC proto":     {connecthttp.WithGRPC()},
-		"gRPC JSON":      {connecthttp.WithGRPC(), connecthttp.WithProtoJSON()},
-		"gRPC-Web proto": {connecthttp.WithGRPCWeb()},
-		"gRPC-Web JSON":  {connecthttp.WithGRPCWeb(), connecthttp.WithProtoJSON()},
-	}
-	isStreaming := map[string]bool{}
-	for name, method := range apiMethods() {
-		isStreaming["/holdfast.v1."+name] = method.IsStreamingServer()
-	}
-	for _, version := range []int{1, 2} {
-		if version == 2 { // Reflection is a bidirectional stream, which needs HTTP/2.
-			isStreaming["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] = true
-			isStreaming["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] = true
+	synctest.Test(t, func(t *testing.T) {
+		protocols := map[string][]connecthttp.Option{
+			"Connect proto":  nil,
+			"Connect JSON":   {connecthttp.WithProtoJSON()},
+			"gRPC proto":     {connecthttp.WithGRPC()},
+			"gRPC JSON":      {connecthttp.WithGRPC(), connecthttp.WithProtoJSON()},
+			"gRPC-Web proto": {connecthttp.WithGRPCWeb()},
+			"gRPC-Web JSON":  {connecthttp.WithGRPCWeb(), connecthttp.WithProtoJSON()},
 		}
-		url, httpClient := startDenyingServer(t, version)
-		for procedure, streaming := range isStreaming {
-			for protocol, options := range protocols {
-				err := callEmpty(t.Context(), rpcclient.New(httpClient, url, options...), procedure, streaming)
-				if connect.CodeOf(err) != connect.CodeUnauthenticated || !strings.Contains(err.Error(), "denied:"+procedure) {
-					t.Errorf("%s, %s, HTTP/%d: got %v, want the interceptor's error", procedure, protocol, version, err)
+		isStreaming := map[string]bool{}
+		for name, method := range apiMethods() {
+			isStreaming["/holdfast.v1."+name] = method.IsStreamingServer()
+		}
+		for _, version := range []int{1, 2} {
+			if version == 2 { // Reflection is a bidirectional stream, which needs HTTP/2.
+				isStreaming["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] = true
+				isStreaming["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] = true
+			}
+			url, httpClient := startDenyingServer(t, version)
+			for procedure, streaming := range isStreaming {
+				for protocol, options := range protocols {
+					err := callEmpty(t.Context(), rpcclient.New(httpClient, url, options...), procedure, streaming)
+					if connect.CodeOf(err) != connect.CodeUnauthenticated || !strings.Contains(err.Error(), "denied:"+procedure) {
+						t.Errorf("%s, %s, HTTP/%d: got %v, want the interceptor's error", procedure, protocol, version, err)
+					}
 				}
 			}
 		}
-	}
+	})
 }
 
 // callEmpty sends an empty message, which decodes as any request type, and returns the RPC's error.
@@ -80,12 +82,14 @@ func callEmpty(ctx context.Context, client *connect.Client, procedure string, st
 }
 
 func TestInterceptorErrorPrecedesDecodeError(t *testing.T) {
-	url, client := startDenyingServer(t, 1)
-	r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url+acquirePath, strings.NewReader("{"))
-	r.Header.Set("Content-Type", "application/json")
-	if got := roundTripText(client, r); !strings.Contains(got, "denied:") {
-		t.Errorf("got %s, want the interceptor's error", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		url, client := startDenyingServer(t, 1)
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url+acquirePath, strings.NewReader("{"))
+		r.Header.Set("Content-Type", "application/json")
+		if got := roundTripText(client, r); !strings.Contains(got, "denied:") {
+			t.Errorf("got %s, want the interceptor's error", got)
+		}
+	})
 }
 
 // In particular, a client that closes its stream counts as "canceled", not "unknown".

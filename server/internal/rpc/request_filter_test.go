@@ -14,7 +14,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"connectrpc.com/connect/v2"
 	"connectrpc.com/connect/v2/connecthttp"
@@ -29,7 +28,6 @@ import (
 
 // Typical mistakes with curl get an explanation instead of a bare status code.
 func TestFilterExplainsMalformedRequests(t *testing.T) {
-	server := newValidationServer(t)
 	const json = "application/json"
 	for _, c := range []struct {
 		name, method, path, contentType, body string
@@ -54,8 +52,9 @@ func TestFilterExplainsMalformedRequests(t *testing.T) {
 		{"a huge body", "POST", acquirePath, json, `{"name":"` + filler(2<<20) + `"}`, 413, `at most 1048576 bytes`},
 		{"many headers", "POST", acquirePath, json, `headers`, 431, ``},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			request, err := http.NewRequestWithContext(t.Context(), c.method, server.URL+c.path, strings.NewReader(c.body))
+		runInBubble(t, c.name, func(t *testing.T) {
+			url, httpClient := startValidationServer(t)
+			request, err := http.NewRequestWithContext(t.Context(), c.method, url+c.path, strings.NewReader(c.body))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -65,7 +64,7 @@ func TestFilterExplainsMalformedRequests(t *testing.T) {
 					request.Header.Set(fmt.Sprintf("X-%d", i), filler(200))
 				}
 			}
-			resp, err := server.Client().Do(request)
+			resp, err := httpClient.Do(request)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -86,34 +85,39 @@ func TestFilterExplainsMalformedRequests(t *testing.T) {
 
 // The error names the size limit under every protocol, with or without a Content-Length.
 func TestFilterRejectsOversizedMessage(t *testing.T) {
-	t.Parallel()
-	server := newValidationServer(t)
-	request := &v1.AcquireRequest{Name: "a", Metadata: filler(2 << 20)}
-	for name, options := range map[string][]connecthttp.Option{
-		"connect": nil, "json": {connecthttp.WithProtoJSON()}, "grpc": {connecthttp.WithGRPC()}, "grpc-web": {connecthttp.WithGRPCWeb()},
-	} {
-		client := holdfastv1connect.NewLockServiceClient(rpcclient.New(server.Client(), server.URL, options...))
-		_, err := client.Acquire(t.Context(), request)
-		if got := errorDetail(t, err); got.GetField() != "body" || got.GetLimit() != "at most 1048576 bytes" {
-			t.Errorf("%s: got %v", name, err)
+	synctest.Test(t, func(t *testing.T) {
+		url, httpClient := startValidationServer(t)
+		request := &v1.AcquireRequest{Name: "a", Metadata: filler(2 << 20)}
+		for name, options := range map[string][]connecthttp.Option{
+			"connect": nil, "json": {connecthttp.WithProtoJSON()}, "grpc": {connecthttp.WithGRPC()}, "grpc-web": {connecthttp.WithGRPCWeb()},
+		} {
+			client := holdfastv1connect.NewLockServiceClient(rpcclient.New(httpClient, url, options...))
+			_, err := client.Acquire(t.Context(), request)
+			if got := errorDetail(t, err); got.GetField() != "body" || got.GetLimit() != "at most 1048576 bytes" {
+				t.Errorf("%s: got %v", name, err)
+			}
 		}
-	}
-	body := io.MultiReader(strings.NewReader(`{"name":"` + filler(2<<20) + `"}`)) // hides the length from net/http
-	resp, err := server.Client().Post(server.URL+acquirePath, "application/json", body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	got, err := io.ReadAll(resp.Body)
-	if err != nil || resp.StatusCode != http.StatusRequestEntityTooLarge || !strings.Contains(string(got), "at most 1048576 bytes") {
-		t.Errorf("without a length: %d %s, %v", resp.StatusCode, got, err)
-	}
+		body := io.MultiReader(strings.NewReader(`{"name":"` + filler(2<<20) + `"}`)) // hides the length from net/http
+		resp, err := httpClient.Post(url+acquirePath, "application/json", body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		got, err := io.ReadAll(resp.Body)
+		if err != nil || resp.StatusCode != http.StatusRequestEntityTooLarge || !strings.Contains(string(got), "at most 1048576 bytes") {
+			t.Errorf("without a length: %d %s, %v", resp.StatusCode, got, err)
+		}
+	})
 }
 
 // Many clients write the whole request before reading. They must get the error, not a TCP reset.
+// Only a real socket is reset.
 func TestFilterDrainsOversizedBody(t *testing.T) {
 	t.Parallel()
-	server := newValidationServer(t)
+	server := httptest.NewUnstartedServer(nil)
+	server.Config = NewHTTPServer(validationHandler())
+	server.Start()
+	t.Cleanup(server.Close)
 	text := `{"name":"` + filler(3<<20) + `"}`
 	for name, body := range map[string]io.Reader{
 		"content length": strings.NewReader(text), "chunked": io.MultiReader(strings.NewReader(text)),
@@ -141,23 +145,24 @@ func TestFilterDrainsOversizedBody(t *testing.T) {
 }
 
 func TestFilterStopsReadingEndlessBody(t *testing.T) {
-	t.Parallel()
-	server := newValidationServer(t)
-	for _, contentType := range []string{"application/json", "application/proto", "application/grpc"} {
-		var read countingWriter
-		endless := io.TeeReader(endlessReader{}, &read)
-		resp, err := server.Client().Post(server.URL+acquirePath, contentType, endless)
-		if err == nil {
-			body, _ := io.ReadAll(resp.Body)
-			resp.Body.Close()
-			if resp.StatusCode == http.StatusOK && contentType != "application/grpc" {
-				t.Errorf("%s: %d %s", contentType, resp.StatusCode, body)
+	synctest.Test(t, func(t *testing.T) {
+		url, httpClient := startValidationServer(t)
+		for _, contentType := range []string{"application/json", "application/proto", "application/grpc"} {
+			var read countingWriter
+			endless := io.TeeReader(endlessReader{}, &read)
+			resp, err := httpClient.Post(url+acquirePath, contentType, endless)
+			if err == nil {
+				body, _ := io.ReadAll(resp.Body)
+				resp.Body.Close()
+				if resp.StatusCode == http.StatusOK && contentType != "application/grpc" {
+					t.Errorf("%s: %d %s", contentType, resp.StatusCode, body)
+				}
+			}
+			if n := read.Load(); n > 16<<20 {
+				t.Errorf("%s: the server accepted %d bytes, want at most 16 MiB", contentType, n)
 			}
 		}
-		if n := read.Load(); n > 16<<20 {
-			t.Errorf("%s: the server accepted %d bytes, want at most 16 MiB", contentType, n)
-		}
-	}
+	})
 }
 
 type endlessReader struct{}
@@ -174,57 +179,53 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 }
 
 func TestFilterRejectsCompression(t *testing.T) {
-	server := newValidationServer(t)
-	for header, options := range map[string][]connecthttp.Option{
-		"content-encoding": {connecthttp.WithSendGzip()},
-		"grpc-encoding":    {connecthttp.WithSendGzip(), connecthttp.WithGRPCWeb()},
-	} {
-		client := holdfastv1connect.NewLockServiceClient(rpcclient.New(server.Client(), server.URL, options...))
-		_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1, SessionId: 1})
-		want := header + ` "gzip" is not supported (hint: disable compression)`
-		if connect.CodeOf(err) != connect.CodeUnimplemented || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v", header, err)
+	synctest.Test(t, func(t *testing.T) {
+		url, httpClient := startValidationServer(t)
+		for header, options := range map[string][]connecthttp.Option{
+			"content-encoding": {connecthttp.WithSendGzip()},
+			"grpc-encoding":    {connecthttp.WithSendGzip(), connecthttp.WithGRPCWeb()},
+		} {
+			client := holdfastv1connect.NewLockServiceClient(rpcclient.New(httpClient, url, options...))
+			_, err := client.Release(t.Context(), &v1.ReleaseRequest{GrantId: 1, SessionId: 1})
+			want := header + ` "gzip" is not supported (hint: disable compression)`
+			if connect.CodeOf(err) != connect.CodeUnimplemented || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v", header, err)
+			}
 		}
-	}
+	})
 }
 
 // HF-10.2: behind a TCP load balancer, clients would otherwise stay on a partitioned node until
 // their sessions expire.
 func TestLeaderlessNodeClosesConnections(t *testing.T) {
-	t.Parallel()
-	for _, version := range []int{1, 2} {
-		node := &rpctest.Node{}
-		server := httptest.NewUnstartedServer(nil)
-		server.Config = NewHTTPServer(newTestServices(node).Handler())
-		server.Start()
-		t.Cleanup(server.Close)
-		transport := &http.Transport{Protocols: new(http.Protocols)}
-		transport.Protocols.SetHTTP1(version == 1)
-		transport.Protocols.SetUnencryptedHTTP2(version == 2)
-		t.Cleanup(transport.CloseIdleConnections)
-		connections := func() int {
-			seen := map[net.Conn]bool{}
-			trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { seen[c.Conn] = true }}
-			for range 20 {
-				r, _ := http.NewRequestWithContext(httptrace.WithClientTrace(t.Context(), trace), http.MethodGet, server.URL, nil)
-				resp, err := transport.RoundTrip(r)
-				if err != nil {
-					t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		for _, version := range []int{1, 2} {
+			node := &rpctest.Node{}
+			url, client := startServer(t, NewHTTPServer(newTestServices(node).Handler()), version)
+			connections := func() int {
+				seen := map[net.Conn]bool{}
+				trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { seen[c.Conn] = true }}
+				for range 20 {
+					r, _ := http.NewRequestWithContext(httptrace.WithClientTrace(t.Context(), trace), http.MethodGet, url, nil)
+					resp, err := client.Transport.RoundTrip(r)
+					if err != nil {
+						t.Fatal(err)
+					}
+					_, _ = io.Copy(io.Discard, resp.Body)
+					_ = resp.Body.Close()
 				}
-				_, _ = io.Copy(io.Discard, resp.Body)
-				_ = resp.Body.Close()
+				return len(seen)
 			}
-			return len(seen)
+			node.SetLeader("n2")
+			if n := connections(); n != 1 {
+				t.Errorf("HTTP/%d, with a leader: used %d connections, want 1", version, n)
+			}
+			node.SetLeaderless(router.RequestTimeout)
+			if n := connections(); n < 2 {
+				t.Errorf("HTTP/%d, without a leader: used %d connections, want at least 2", version, n)
+			}
 		}
-		node.SetLeader("n2")
-		if n := connections(); n != 1 {
-			t.Errorf("HTTP/%d, with a leader: used %d connections, want 1", version, n)
-		}
-		node.SetLeaderless(router.RequestTimeout)
-		if n := connections(); n < 2 {
-			t.Errorf("HTTP/%d, without a leader: used %d connections, want at least 2", version, n)
-		}
-	}
+	})
 }
 
 // Decoding early would let a client pin a decoded message by withholding the end of the body.
@@ -255,25 +256,21 @@ func TestFilterWaitsForEndOfBody(t *testing.T) {
 // The metered body must not hide unread data from net/http, which would parse it as the next
 // request.
 func TestUnreadBodyCannotSmuggleRequest(t *testing.T) {
-	t.Parallel()
-	address := newValidationServer(t).Listener.Addr().String()
-	const smuggled = "POST /smuggled HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
-	for path, rest := range map[string]string{ // Connect rejects both without reading the body.
-		acquirePath: "Connect-Timeout-Ms: x\r\nContent-Length: 300000\r\n\r\n" + smuggled + filler(300_000-len(smuggled)),
-		holdfastv1connect.LockServiceWatchLocksProcedure: "Content-Length: 2\r\nExpect: 100-continue\r\n\r\n",
-	} {
-		c, err := net.Dial("tcp", address)
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		url, _ := startValidationServer(t)
+		const smuggled = "POST /smuggled HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
+		for path, rest := range map[string]string{ // Connect rejects both without reading the body.
+			acquirePath: "Connect-Timeout-Ms: x\r\nContent-Length: 300000\r\n\r\n" + smuggled + filler(300_000-len(smuggled)),
+			holdfastv1connect.LockServiceWatchLocksProcedure: "Content-Length: 2\r\nExpect: 100-continue\r\n\r\n",
+		} {
+			c := dial(t, url)
+			go fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n%s", path, rest)
+			resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+			if err != nil || !resp.Close {
+				t.Errorf("%s: got %v, %v; want Connection: close", path, resp, err)
+			} else {
+				_ = resp.Body.Close()
+			}
 		}
-		_ = c.SetDeadline(time.Now().Add(10 * time.Second))
-		go fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n%s", path, rest)
-		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
-		if err != nil || !resp.Close {
-			t.Errorf("%s: got %v, %v; want Connection: close", path, resp, err)
-		} else {
-			_ = resp.Body.Close()
-		}
-		_ = c.Close()
-	}
+	})
 }

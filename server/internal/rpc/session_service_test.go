@@ -71,7 +71,7 @@ func TestEventsStreamReportsWhyItEnded(t *testing.T) {
 		{"unknown session", 2, func(*Services) {}, "session 2 not found"},
 	} {
 		for _, contentType := range []string{connectStreamType, "application/grpc"} {
-			t.Run(c.name+" "+contentType, func(t *testing.T) {
+			runInBubble(t, c.name+" "+contentType, func(t *testing.T) {
 				_, source := newTableServices(0, nil)
 				node := &followerWithTable{table: source.table}
 				node.SetLeader("n2")

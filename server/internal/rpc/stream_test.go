@@ -263,17 +263,19 @@ func (w stallOnMatchWriter) Write(p []byte) (int, error) {
 
 // Connect reports a panic through the same writer, so the writer must stop buffering.
 func TestPanicResetsStreamWriter(t *testing.T) {
-	s, _ := newTableServices(0, acquireScattered)
-	hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &recordingWriter{}}
-	sub, _ := hub.Session(7, "")
-	hub.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 1, Events: []lockcmd.Event{{Kind: lockcmd.EventOutcome, Session: 7}}}})
-	defer func() {
-		if cause := recover(); cause != "injected" || w.batch != nil {
-			t.Errorf("recovered %v; still buffering = %v, want false", cause, w.batch != nil)
-		}
-	}()
-	_ = s.runStream(context.WithValue(t.Context(), streamWriterKey{}, w), guard.Requirement{}, sub, fakeSender{
-		initial: func(context.Context) error { return nil },
-		event:   func(*watch.Item) error { panic("injected") },
-	}, nil)
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newTableServices(0, acquireScattered)
+		hub, w := watch.New(watch.Config{}), &streamWriter{ResponseWriter: &recordingWriter{}}
+		sub, _ := hub.Session(7, "")
+		hub.Applied(&journal.Entry{Effects: lockcmd.Effects{Index: 1, Events: []lockcmd.Event{{Kind: lockcmd.EventOutcome, Session: 7}}}})
+		defer func() {
+			if cause := recover(); cause != "injected" || w.batch != nil {
+				t.Errorf("recovered %v; still buffering = %v, want false", cause, w.batch != nil)
+			}
+		}()
+		_ = s.runStream(context.WithValue(t.Context(), streamWriterKey{}, w), guard.Requirement{}, sub, fakeSender{
+			initial: func(context.Context) error { return nil },
+			event:   func(*watch.Item) error { panic("injected") },
+		}, nil)
+	})
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -27,7 +26,6 @@ import (
 // limit, and never reaches the node.
 func TestInvalidRequestsAreRejected(t *testing.T) {
 	t.Parallel()
-	server := newValidationServer(t)
 	all := apiMethods()
 	for method := range validationCases {
 		if all[method] == nil {
@@ -40,8 +38,9 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 			t.Errorf("validationCases has no entry for %s", method)
 			continue
 		}
-		t.Run(method, func(t *testing.T) {
-			c := rawClient{server, method, descriptor}
+		runInBubble(t, method, func(t *testing.T) {
+			url, client := startValidationServer(t)
+			c := rawClient{url, client, method, descriptor}
 			for _, bad := range cases.bad {
 				c.expect(t, bad, c.sendJSON(t, bad.body))
 				c.expect(t, bad, c.sendProto(t, bad.body))
@@ -53,7 +52,8 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 
 // rawClient sends arbitrary bytes to one method.
 type rawClient struct {
-	server     *httptest.Server
+	url        string
+	client     *http.Client
 	method     string
 	descriptor protoreflect.MethodDescriptor
 }
@@ -91,13 +91,13 @@ func (c rawClient) sendProto(t *testing.T, body string) *v1.Error {
 // send posts a body with the Connect protocol and returns the error in the response.
 func (c rawClient) send(t *testing.T, encoding string, body []byte) *v1.Error {
 	t.Helper()
-	url := c.server.URL + "/holdfast.v1." + c.method
+	url := c.url + "/holdfast.v1." + c.method
 	contentType := "application/" + encoding
 	if c.descriptor.IsStreamingServer() {
 		contentType = "application/connect+" + encoding
 		body = append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(body))), body...)
 	}
-	resp, err := c.server.Client().Post(url, contentType, bytes.NewReader(body))
+	resp, err := c.client.Post(url, contentType, bytes.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}

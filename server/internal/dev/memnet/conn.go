@@ -20,9 +20,9 @@ type conn struct {
 	peer          *conn
 	changed       *sync.Cond // shared with peer; its mutex guards the following fields of both
 
-	received                    bytes.Buffer
-	closed, closedWrite         bool
-	readDeadline, writeDeadline deadline
+	received                     bytes.Buffer
+	closed, closedWrite, writing bool
+	readDeadline, writeDeadline  deadline
 }
 
 func newConnPair(from, to netip.AddrPort) (client, server *conn) {
@@ -50,21 +50,34 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 }
 
-// Write buffers all of b at once, so that concurrent writes do not interleave.
+// Write waits while the peer's buffer is full. Concurrent writes do not interleave.
 func (c *conn) Write(b []byte) (int, error) {
 	c.changed.L.Lock()
 	defer c.changed.L.Unlock()
-	for ; ; c.changed.Wait() {
+	for c.writing {
+		c.changed.Wait()
+	}
+	c.writing = true
+	defer func() {
+		c.writing = false
+		c.changed.Broadcast()
+	}()
+	for written := 0; ; c.changed.Wait() {
 		switch {
 		case c.closedWrite:
-			return 0, opError("write", c.remote, net.ErrClosed)
+			return written, opError("write", c.remote, net.ErrClosed)
 		case c.writeDeadline.passed():
-			return 0, opError("write", c.remote, os.ErrDeadlineExceeded)
+			return written, opError("write", c.remote, os.ErrDeadlineExceeded)
 		case c.peer.closed:
 			return len(b), nil
-		case c.peer.received.Len() < bufferBytes:
+		}
+		if n := min(len(b)-written, bufferBytes-c.peer.received.Len()); n > 0 {
+			c.peer.received.Write(b[written : written+n])
+			written += n
 			c.changed.Broadcast()
-			return c.peer.received.Write(b)
+		}
+		if written == len(b) {
+			return written, nil
 		}
 	}
 }

@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"log/slog"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/http2/hpack"
@@ -75,17 +73,12 @@ func TestStalledConnectionsAreClosed(t *testing.T) {
 		"malformed request": noCredit + string(requests(1, "upgrade", "x")),
 		"unfinished header": "POST / HTTP/1.1\r\n" + strings.Repeat("a:\n", 400),
 	} {
-		t.Run(name, func(t *testing.T) {
-			budget, server := NewBudget(1<<20), httptest.NewUnstartedServer(http.NotFoundHandler())
-			config := server.Config
-			config.ConnContext, config.HTTP2, config.Protocols = ConnContext, new(http.HTTP2Config), new(http.Protocols)
-			config.Protocols.SetHTTP1(true)
-			server.Listener = NewConnectionLimit("test", MaxClientConnections, budget, slog.New(slog.DiscardHandler)).Install(config, server.Listener)
-			server.Start()
-			defer server.Close()
+		synctest.Test(t, func(t *testing.T) {
+			budget := NewBudget(1 << 20)
+			server, address := serveLimited(t, http.NotFoundHandler(), MaxClientConnections, budget)
 			ended := make(chan error, 2)
 			for range 2 { // The budget fits one.
-				client, err := net.Dial("tcp", server.Listener.Addr().String())
+				client, err := network.DialContext(t.Context(), "tcp", address)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -98,15 +91,12 @@ func TestStalledConnectionsAreClosed(t *testing.T) {
 				}()
 			}
 			if errors.Is(<-ended, os.ErrDeadlineExceeded) {
-				t.Error("both connections are still open")
+				t.Errorf("%s: both connections are still open", name)
 			}
-			server.CloseClientConnections()
-			for deadline := time.Now().Add(5 * time.Second); ; <-time.After(time.Millisecond) {
-				if stats := budget.Stats(); stats.Shed > 0 && stats.ReservedBytes+stats.InFlightBytes == 0 {
-					return
-				} else if time.Now().After(deadline) {
-					t.Fatalf("got %+v, want an eviction and no memory in use", stats)
-				}
+			_ = server.Close()
+			time.Sleep(time.Second)
+			if stats := budget.Stats(); stats.Shed == 0 || stats.ReservedBytes+stats.InFlightBytes != 0 {
+				t.Errorf("%s: got %+v, want an eviction and no memory in use", name, stats)
 			}
 		})
 	}
