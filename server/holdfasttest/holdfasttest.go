@@ -17,6 +17,7 @@
 package holdfasttest
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -37,15 +38,17 @@ const (
 // Option configures Start and StartCluster.
 type Option func(*options)
 
-type options struct {
-	log   io.Writer
-	level slog.Level
-}
+// options is an alias, so that the server's own tests can write options that move a node to virtual time.
+type options = serve.Config
 
 // WithLog writes server logs at or above level to w. By default, logs are discarded. The servers of
 // a cluster write to w concurrently.
 func WithLog(w io.Writer, level slog.Level) Option {
-	return func(o *options) { o.log, o.level = w, level }
+	return func(o *options) {
+		if w != nil {
+			o.Logger = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
+		}
+	}
 }
 
 // Server is one node. Restart must not be called concurrently with other methods.
@@ -93,23 +96,16 @@ func StartCluster(t testing.TB, nodes int, opts ...Option) *Cluster {
 }
 
 func newConfig(t testing.TB, opts []Option) serve.Config {
-	o := options{}
+	var config options
 	for _, set := range opts {
-		set(&o)
+		set(&config)
 	}
-	logger := slog.New(slog.DiscardHandler)
-	if o.log != nil {
-		logger = slog.New(slog.NewTextHandler(o.log, &slog.HandlerOptions{Level: o.level}))
+	if config.Network == nil {
+		config.Dir, config.ClientAddr, config.PeerAddr, config.AdminAddr = t.TempDir(), ports.For(t), ports.For(t), ports.For(t)
 	}
-	return serve.Config{
-		Dir:        t.TempDir(),
-		ClientAddr: ports.For(t),
-		PeerAddr:   ports.For(t),
-		AdminAddr:  ports.For(t),
-		Timing:     singleNodeTiming,
-		Version:    "test",
-		Logger:     logger,
-	}
+	config.Timing, config.Version = singleNodeTiming, "test"
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
+	return config
 }
 
 // singleNodeTiming uses short timeouts, so that a single node elects itself quickly.

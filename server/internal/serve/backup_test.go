@@ -12,12 +12,13 @@ import (
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 )
 
 // HF-24.5
 func TestUnmountedStoreIsAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		root, away := t.TempDir(), filepath.Join(t.TempDir(), "away")
+	InBubble(t, func(t *testing.T) {
+		root, away := memdir.New(t), filepath.Join(memdir.New(t), "away")
 		w := startWard(t, 1, func(w *ward) { w.nodes[0].Backup.URL = root + "/" })
 		node := w.nodes[0]
 		write := func() {

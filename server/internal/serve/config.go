@@ -127,19 +127,19 @@ type Config struct {
 	Logger *slog.Logger
 	// Hooks is nil except in the test server of `holdfast dev`. No setting produces it.
 	Hooks Hooks
+	// Network carries the traffic of all ports, and the calls to other clusters. Only tests set it.
+	Network peerport.Network
 
 	// promotion and follow are set by Restart.
 	promotion *standby.Promotion
 	follow    *membership.Rejoin
-	// network carries the traffic of all ports; tests replace it.
-	network peerport.Network
 	// statDisk measures a file system; tests replace it.
 	statDisk func(path string) (size, available uint64, err error)
 	// backlog measures the wait for the log; tests replace it.
 	backlog func(*proposer.Proposer) time.Duration
 	// cpuDelay measures the wait for the CPU, for spreading clients; tests replace it.
 	cpuDelay func(*admission.Throttle) time.Duration
-	// lookupHost resolves the names in Join during discovery; tests replace it.
+	// lookupHost resolves the names of peers; tests replace it.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
@@ -160,8 +160,8 @@ func (c Config) withDefaults() Config {
 	if c.statDisk == nil {
 		c.statDisk = doctor.StatDisk
 	}
-	if c.network == nil {
-		c.network = peerport.SystemNetwork{}
+	if c.Network == nil {
+		c.Network = peerport.SystemNetwork{}
 	}
 	if c.Hooks == nil {
 		c.Hooks = noHooks{}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 )
 
 // browse sends a request as a page on another site could, and returns the status after redirects.
@@ -17,10 +18,10 @@ func browse(t *testing.T, method, url, host, contentType string) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Host, r.Close = cmp.Or(host, r.Host), true
+	r.Host = cmp.Or(host, r.Host)
 	r.Header = http.Header{"Accept": {"text/html"}, "Origin": {"https://evil.example"}, "Content-Type": {contentType}}
 	r.Header.Set("Access-Control-Request-Method", "POST")
-	resp, err := http.DefaultClient.Do(r)
+	resp, err := Unpooled.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,45 +34,47 @@ func browse(t *testing.T, method, url, host, contentType string) int {
 
 // HF-21.1, HF-21.4
 func TestOpenNodeRejectsOtherSites(t *testing.T) {
-	t.Parallel()
-	s := startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true, Console: config.Console{Enabled: true}})
-	open := s.ClientURL() + "/holdfast.v1.SessionService/OpenSession"
-	for _, c := range []struct {
-		method, url, host, contentType string
-		want                           int
-	}{
-		{"GET", s.ClientURL(), "", "", 200},
-		{"GET", startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true}).ClientURL() + "/ui/", "", "", 404},
-		{"GET", s.ClientURL() + "/ui/", "evil.example", "", 403},
-		{"POST", open, "evil.example", "application/json", 403},
-		{"OPTIONS", open, "", "", 405},
-		// Browsers send these without a preflight.
-		{"GET", open + "?connect=v1&encoding=json&message={}", "", "", 405},
-		{"POST", open, "", "", 415},
-		{"POST", open, "", "text/plain; application/json", 415},
-		{"POST", open, "", "text/plain;,application/json", 415},
-		{"POST", open, "", "application/x-www-form-urlencoded", 415},
-		{"POST", open, "", "multipart/form-data", 415},
-		// The peer port has no Host check, but does not accept plain HTTP.
-		{"POST", "http://" + s.PeerAddr() + "/holdfast.peer.v1.PeerService/Describe", "evil.example", "application/json", 400},
-	} {
-		if got := browse(t, c.method, c.url, c.host, c.contentType); got != c.want {
-			t.Errorf("%+v: got status %d", c, got)
+	InBubble(t, func(t *testing.T) {
+		s := startNode(t, Config{Dir: memdir.New(t), PeerAddr: "127.0.0.1:0", Bootstrap: true, Console: config.Console{Enabled: true}})
+		open := s.ClientURL() + "/holdfast.v1.SessionService/OpenSession"
+		for _, c := range []struct {
+			method, url, host, contentType string
+			want                           int
+		}{
+			{"GET", s.ClientURL(), "", "", 200},
+			{"GET", startNode(t, Config{Dir: memdir.New(t), PeerAddr: "127.0.0.1:0", Bootstrap: true}).ClientURL() + "/ui/", "", "", 404},
+			{"GET", s.ClientURL() + "/ui/", "evil.example", "", 403},
+			{"POST", open, "evil.example", "application/json", 403},
+			{"OPTIONS", open, "", "", 405},
+			// Browsers send these without a preflight.
+			{"GET", open + "?connect=v1&encoding=json&message={}", "", "", 405},
+			{"POST", open, "", "", 415},
+			{"POST", open, "", "text/plain; application/json", 415},
+			{"POST", open, "", "text/plain;,application/json", 415},
+			{"POST", open, "", "application/x-www-form-urlencoded", 415},
+			{"POST", open, "", "multipart/form-data", 415},
+			// The peer port has no Host check, but does not accept plain HTTP.
+			{"POST", "http://" + s.PeerAddr() + "/holdfast.peer.v1.PeerService/Describe", "evil.example", "application/json", 400},
+		} {
+			if got := browse(t, c.method, c.url, c.host, c.contentType); got != c.want {
+				t.Errorf("%+v: got status %d", c, got)
+			}
 		}
-	}
+	})
 }
 
 // HF-21.1
 func TestConsoleIsServedWithoutQuorum(t *testing.T) {
-	t.Parallel()
-	first := startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Bootstrap: true, Console: config.Console{Enabled: true}})
-	second := startNode(t, Config{Dir: t.TempDir(), PeerAddr: "127.0.0.1:0", Join: []string{first.PeerAddr()}})
-	waitFor(t, "a second voter", func() bool { return first.IsVoter(second.NodeID()) })
-	second.Kill()
-	waitFor(t, "the loss of the quorum", func() bool { return !first.IsLeader() })
-	if got := browse(t, "GET", first.ClientURL()+"/ui/cluster", "", ""); got != http.StatusOK {
-		t.Errorf("got status %d, want 200", got)
-	}
+	InBubble(t, func(t *testing.T) {
+		first := startNode(t, Config{Dir: memdir.New(t), PeerAddr: "127.0.0.1:0", Bootstrap: true, Console: config.Console{Enabled: true}})
+		second := startNode(t, Config{Dir: memdir.New(t), PeerAddr: "127.0.0.1:0", Join: []string{first.PeerAddr()}})
+		waitFor(t, "a second voter", func() bool { return first.IsVoter(second.NodeID()) })
+		second.Kill()
+		waitFor(t, "the loss of the quorum", func() bool { return !first.IsLeader() })
+		if got := browse(t, "GET", first.ClientURL()+"/ui/cluster", "", ""); got != http.StatusOK {
+			t.Errorf("got status %d, want 200", got)
+		}
+	})
 }
 
 // HF-21.3

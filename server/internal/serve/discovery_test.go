@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net/http"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,7 +16,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
@@ -34,11 +34,11 @@ type testNode struct {
 func newTestNodes(t *testing.T, n int) (nodes []*testNode) {
 	var join []string
 	for range n {
-		join = append(join, ports.For(t))
+		join = append(join, TestNetwork.FreeAddr())
 	}
 	for _, address := range join {
 		nodes = append(nodes, &testNode{t: t, Config: Config{
-			Dir: t.TempDir(), ClientAddr: ports.For(t), PeerAddr: address, AdminAddr: ports.For(t),
+			Dir: memdir.New(t), ClientAddr: TestNetwork.FreeAddr(), PeerAddr: address, AdminAddr: TestNetwork.FreeAddr(),
 			BootstrapExpect: n, Join: slices.Clone(join), Logger: slog.New(slog.DiscardHandler),
 		}})
 	}
@@ -51,7 +51,7 @@ func launch(nodes ...*testNode) {
 		returned := make(chan struct{})
 		go func() {
 			defer close(returned)
-			s, err := Start(ctx, n.Config)
+			s, err := StartInMemory(ctx, n.Config)
 			if err != nil && ctx.Err() == nil {
 				n.t.Errorf("start of %s: %v", n.PeerAddr, err)
 			}
@@ -68,8 +68,6 @@ func launch(nodes ...*testNode) {
 	}
 }
 
-var unpooled = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-
 // waitForNotReady waits until /readyz on any node contains reason. It fails if a node has started.
 func waitForNotReady(t *testing.T, reason string, nodes ...*testNode) {
 	t.Helper()
@@ -78,7 +76,7 @@ func waitForNotReady(t *testing.T, reason string, nodes ...*testNode) {
 			if s := n.server.Load(); s != nil {
 				t.Fatalf("%s started in cluster %s", n.PeerAddr, s.ClusterID())
 			}
-			response, err := unpooled.Get("http://" + n.AdminAddr + "/readyz")
+			response, err := Unpooled.Get("http://" + n.AdminAddr + "/readyz")
 			if err != nil {
 				return false
 			}
@@ -105,7 +103,7 @@ func waitForCluster(t *testing.T, nodes ...*testNode) string {
 }
 
 func (n *testNode) tryAcquire() (v1.Outcome, error) {
-	response, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(unpooled, "http://"+n.ClientAddr)).
+	response, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(Unpooled, "http://"+n.ClientAddr)).
 		Acquire(n.t.Context(), &v1.AcquireRequest{Name: "job"})
 	return response.GetOutcome(), err
 }
@@ -133,24 +131,25 @@ func stoppedCluster(t *testing.T) (nodes []*testNode, firstID string) {
 
 // HF-10.9, HF-26.7
 func TestWipedNodeWaitsAndRejoins(t *testing.T) {
-	t.Parallel()
-	nodes, oldID := stoppedCluster(t)
-	wiped := nodes[0]
-	wiped.Dir = t.TempDir()
-	for _, n := range nodes {
-		n.Autopilot.FailureTimeout, n.Autopilot.CleanupAfter = time.Second, time.Hour
-	}
-	launch(wiped)
-	waitForNotReady(t, "found 1 of 3 nodes", wiped)
-	if _, err := wiped.tryAcquire(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "found 1 of 3") {
-		t.Fatalf("acquire at the wiped node: %v", err)
-	}
+	InBubble(t, func(t *testing.T) {
+		nodes, oldID := stoppedCluster(t)
+		wiped := nodes[0]
+		wiped.Dir = memdir.New(t)
+		for _, n := range nodes {
+			n.Autopilot.FailureTimeout, n.Autopilot.CleanupAfter = time.Second, time.Hour
+		}
+		launch(wiped)
+		waitForNotReady(t, "found 1 of 3 nodes", wiped)
+		if _, err := wiped.tryAcquire(); connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "found 1 of 3") {
+			t.Fatalf("acquire at the wiped node: %v", err)
+		}
 
-	launch(nodes[1:]...)
-	waitForCluster(t, nodes[1:]...)
-	waitFor(t, "the old member is removed", func() bool { return !nodes[1].server.Load().node.Has(oldID) })
-	waitForCluster(t, nodes...)
-	wiped.wantOutcome(v1.Outcome_OUTCOME_HELD)
+		launch(nodes[1:]...)
+		waitForCluster(t, nodes[1:]...)
+		waitFor(t, "the old member is removed", func() bool { return !nodes[1].server.Load().node.Has(oldID) })
+		waitForCluster(t, nodes...)
+		wiped.wantOutcome(v1.Outcome_OUTCOME_HELD)
+	})
 }
 
 func (h *logMatcher) seen() bool {
@@ -164,51 +163,51 @@ func (h *logMatcher) seen() bool {
 
 // HF-10.9
 func TestForeignNodeDoesNotStopMembers(t *testing.T) {
-	t.Parallel()
-	nodes, _ := stoppedCluster(t)
-	foreign := startNode(t, Config{Dir: t.TempDir(), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
-	second := startNode(t, Config{Dir: t.TempDir(), PeerAddr: ports.For(t), Kind: datadir.Gateway, Join: []string{foreign.PeerAddr()}})
-	waitFor(t, "the foreign node is not alone, and so will not yield", second.Ready)
-	log := &logMatcher{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
-	nodes[1].Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
-	launch(nodes[1:]...)
-	waitForCluster(t, nodes[1:]...)
-	nodes[1].wantOutcome(v1.Outcome_OUTCOME_HELD)
-	waitFor(t, "the foreign node is logged", log.seen)
+	InBubble(t, func(t *testing.T) {
+		nodes, _ := stoppedCluster(t)
+		foreign := startNode(t, Config{Dir: memdir.New(t), PeerAddr: nodes[0].PeerAddr, Bootstrap: true})
+		second := startNode(t, Config{Dir: memdir.New(t), PeerAddr: TestNetwork.FreeAddr(), Kind: datadir.Gateway, Join: []string{foreign.PeerAddr()}})
+		waitFor(t, "the foreign node is not alone, and so will not yield", second.Ready)
+		log := &logMatcher{text: "belongs to cluster " + foreign.ClusterID(), done: make(chan struct{})}
+		nodes[1].Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
+		launch(nodes[1:]...)
+		waitForCluster(t, nodes[1:]...)
+		nodes[1].wantOutcome(v1.Outcome_OUTCOME_HELD)
+		waitFor(t, "the foreign node is logged", log.seen)
 
-	added := newTestNodes(t, 1)[0]
-	added.BootstrapExpect, added.Join = 3, nodes[0].Join
-	launch(added)
-	waitForNotReady(t, "--join lists nodes of different clusters", added)
+		added := newTestNodes(t, 1)[0]
+		added.BootstrapExpect, added.Join = 3, nodes[0].Join
+		launch(added)
+		waitForNotReady(t, "--join lists nodes of different clusters", added)
 
-	// With the other nodes' flags, the foreign node must fail to start, even though the first
-	// address in Join is its own.
-	foreign.Kill()
-	foreign = startNode(t, Config{Dir: t.TempDir(), PeerAddr: ports.For(t), Bootstrap: true})
-	foreign.Kill()
-	nodes[0].Dir = foreign.config.Dir
-	if s, err := Start(t.Context(), nodes[0].Config); err == nil {
-		s.Kill()
-		t.Error("the foreign node started")
-	} else if !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
-		t.Error(err)
-	}
+		// With the other nodes' flags, the foreign node must fail to start, even though the first
+		// address in Join is its own.
+		foreign.Kill()
+		foreign = startNode(t, Config{Dir: memdir.New(t), PeerAddr: TestNetwork.FreeAddr(), Bootstrap: true})
+		foreign.Kill()
+		nodes[0].Dir = foreign.config.Dir
+		if s, err := StartInMemory(t.Context(), nodes[0].Config); err == nil {
+			s.Kill()
+			t.Error("the foreign node started")
+		} else if !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
+			t.Error(err)
+		}
 
-	// If Join reveals nothing, the leader's call stops the node. Its directory stays usable in its own cluster.
-	nodes[0].Join = []string{ports.For(t)}
-	s, err := Start(t.Context(), nodes[0].Config)
-	if err == nil {
-		err = s.Wait()
-	}
-	if err == nil || !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
-		t.Errorf("got %v, want the foreign node to stop", err)
-	}
-	startNode(t, foreign.config)
+		// If Join reveals nothing, the leader's call stops the node. Its directory stays usable in its own cluster.
+		nodes[0].Join = []string{TestNetwork.FreeAddr()}
+		s, err := StartInMemory(t.Context(), nodes[0].Config)
+		if err == nil {
+			err = s.Wait()
+		}
+		if err == nil || !strings.Contains(err.Error(), "belongs to cluster "+foreign.ClusterID()) {
+			t.Errorf("got %v, want the foreign node to stop", err)
+		}
+		startNode(t, foreign.config)
+	})
 }
 
 // HF-10.9: each case lists some nodes in Join and starts the first three.
 func TestBootstrapRequiresAgreement(t *testing.T) {
-	t.Parallel()
 	for name, c := range map[string]struct {
 		listed int
 		change func(i int, n *testNode)
@@ -226,51 +225,72 @@ func TestBootstrapRequiresAgreement(t *testing.T) {
 		}, "resolves to 3 distinct nodes"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := newTestNodes(t, c.listed)[:3]
-			for i, n := range nodes {
-				c.change(i, n)
-			}
-			launch(nodes...)
-			waitForNotReady(t, c.reason, nodes...)
+			InBubble(t, func(t *testing.T) {
+				nodes := newTestNodes(t, c.listed)[:3]
+				for i, n := range nodes {
+					c.change(i, n)
+				}
+				launch(nodes...)
+				waitForNotReady(t, c.reason, nodes...)
+			})
 		})
 	}
 }
 
 func TestUnlistedNodesJoinAfterBootstrap(t *testing.T) {
-	t.Parallel()
-	nodes := newTestNodes(t, 5)
-	for _, n := range nodes {
-		n.BootstrapExpect, n.Join = 3, n.Join[:3]
-	}
-	launch(nodes...)
-	waitForCluster(t, nodes...)
+	InBubble(t, func(t *testing.T) {
+		nodes := newTestNodes(t, 5)
+		for _, n := range nodes {
+			n.BootstrapExpect, n.Join = 3, n.Join[:3]
+		}
+		launch(nodes...)
+		waitForCluster(t, nodes...)
+	})
 }
 
 // The bootstrapping node crashes after persisting the initial members but before writing its log.
 // It restarts, passes the cluster ID to one other node, and then fails permanently.
 func TestBootstrapSurvivesCrashes(t *testing.T) {
-	t.Parallel()
-	nodes := newTestNodes(t, 3)
-	var initial []datadir.InitialMember
-	for i, n := range slices.Backward(nodes) {
-		dir, err := datadir.Open(n.Dir)
-		if err != nil {
-			t.Fatal(err)
+	InBubble(t, func(t *testing.T) {
+		nodes := newTestNodes(t, 3)
+		var initial []datadir.InitialMember
+		for i, n := range slices.Backward(nodes) {
+			dir, err := datadir.Open(n.Dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			initial = append(initial, datadir.InitialMember{ID: dir.NodeID(), Address: n.PeerAddr})
+			if i == 0 {
+				err = dir.BootstrapWith("c-original", initial)
+			}
+			if err := errors.Join(err, dir.Close()); err != nil {
+				t.Fatal(err)
+			}
 		}
-		initial = append(initial, datadir.InitialMember{ID: dir.NodeID(), Address: n.PeerAddr})
-		if i == 0 {
-			err = dir.BootstrapWith("c-original", initial)
+		nodes[0].Timing = raftnode.Timing{Heartbeat: time.Hour, Election: time.Hour} // never starts an election
+		launch(nodes[:2]...)
+		waitFor(t, "the second node has a cluster", func() bool { return nodes[1].server.Load() != nil })
+		nodes[0].kill()
+		launch(nodes[2])
+		if got := waitForCluster(t, nodes[1:]...); got != "c-original" {
+			t.Errorf("cluster ID = %s, want c-original", got)
 		}
-		if err := errors.Join(err, dir.Close()); err != nil {
-			t.Fatal(err)
+	})
+}
+
+// HF-10.9: one name resolves to all nodes, and to an IPv6 address on which none listens.
+func TestDiscoveryWithOneDNSName(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
+		nodes := newTestNodes(t, 3)
+		_, port, _ := net.SplitHostPort(nodes[0].PeerAddr)
+		hosts := []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"}
+		for i, n := range nodes {
+			n.PeerAddr, n.Join = net.JoinHostPort(hosts[i], port), []string{"cluster.test:" + port}
+			n.lookupHost = resolving("cluster.test", append([]string{"::1"}, hosts...)...)
 		}
-	}
-	nodes[0].Timing = raftnode.Timing{Heartbeat: time.Hour, Election: time.Hour} // never starts an election
-	launch(nodes[:2]...)
-	waitFor(t, "the second node has a cluster", func() bool { return nodes[1].server.Load() != nil })
-	nodes[0].kill()
-	launch(nodes[2])
-	if got := waitForCluster(t, nodes[1:]...); got != "c-original" {
-		t.Errorf("cluster ID = %s, want c-original", got)
-	}
+		launch(nodes[:2]...)
+		waitForNotReady(t, "found 2 of 3 nodes", nodes[:2]...)
+		launch(nodes[2])
+		waitForCluster(t, nodes...)
+	})
 }

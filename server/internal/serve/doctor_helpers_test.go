@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/proposer"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
@@ -48,7 +49,7 @@ type ward struct {
 // wardNode is a node whose environment a test can change while it runs. It is also the node's network.
 type wardNode struct {
 	Config
-	*memnet.Network
+	network    *memnet.Network
 	server     *Server
 	diskUsed   atomic.Int64 // of 100 GiB
 	memoryUsed atomic.Int64 // in thousandths of the limit
@@ -59,11 +60,15 @@ type wardNode struct {
 	unstuck    <-chan struct{}
 }
 
+func (n *wardNode) Listen(network, address string) (net.Listener, error) {
+	return n.network.Listen(network, address)
+}
+
 func (n *wardNode) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	if n.firewalled.Load() {
 		return nil, syscall.EHOSTUNREACH
 	}
-	return n.Network.DialContext(ctx, network, address)
+	return n.network.DialContext(ctx, network, address)
 }
 
 type wardBucket struct {
@@ -81,10 +86,9 @@ func (b wardBucket) Put(ctx context.Context, key string, write func(io.Writer) e
 	return b.Dir.Put(ctx, key, write)
 }
 
-// startWard must run in a synctest bubble. setup may be nil.
+// startWard must run in a bubble. setup may be nil.
 func startWard(t *testing.T, size int, setup func(*ward)) *ward {
-	time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // a recovery needs a plausible clock
-	w := &ward{t: t, ca: pkitest.NewCA(t), bucket: t.TempDir()}
+	w := &ward{t: t, ca: pkitest.NewCA(t), bucket: memdir.New(t)}
 	transport := &http.Transport{TLSClientConfig: w.ca.ClientConfig(nil), DialContext: w.network.DialContext, DisableKeepAlives: true}
 	w.client = &http.Client{Transport: transport}
 	key, _ := encryption.GenerateKey()
@@ -101,11 +105,18 @@ func startWard(t *testing.T, size int, setup func(*ward)) *ward {
 	return w
 }
 
+// withoutTLS saves the handshakes, which take a third of the CPU time of a ward.
+func withoutTLS(w *ward) {
+	for _, n := range w.nodes {
+		n.TLS = config.TLS{}
+	}
+}
+
 func (w *ward) addNode(key string) *wardNode {
-	i, etc := len(w.nodes), w.t.TempDir()
-	n := &wardNode{Network: &w.network, unstuck: w.t.Context().Done()}
+	i, etc := len(w.nodes), memdir.New(w.t)
+	n := &wardNode{network: &w.network, unstuck: w.t.Context().Done()}
 	n.Config = Config{
-		Name: fmt.Sprint("n", i), Zone: fmt.Sprint("z", i), Dir: w.t.TempDir(), Logger: slog.New(slog.DiscardHandler), network: n,
+		Name: fmt.Sprint("n", i), Zone: fmt.Sprint("z", i), Dir: memdir.New(w.t), Logger: slog.New(slog.DiscardHandler), Network: n,
 		ClientAddr: fmt.Sprint("127.0.0.1:", 7000+i), PeerAddr: fmt.Sprint("127.0.0.1:", 8000+i),
 		TLS: config.TLS{Dir: w.ca.Dir(w.ca.Node("n"))}, Authenticate: true, Auth: config.Auth{AdminTokenFile: w.write(etc, "token", wardToken)},
 		EncryptionKey: encryption.KeySource{Location: w.write(etc, "key", key)},
@@ -162,7 +173,7 @@ func (w *ward) issue(n *wardNode, ca *pkitest.CA, req pki.Request) {
 
 func (w *ward) start(n *wardNode) {
 	w.t.Helper()
-	s, err := Start(w.t.Context(), n.Config)
+	s, err := StartInMemory(w.t.Context(), n.Config)
 	w.must(err)
 	n.server = s
 	w.t.Cleanup(s.Kill)

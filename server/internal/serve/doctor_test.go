@@ -10,13 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/doctor"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
@@ -95,7 +95,7 @@ var mishaps = []mishap{
 		}
 	}, want: []string{"warning clocks: fencing tokens are 59m"}},
 	{name: "a backup is restored on one node without --join", cause: func(w *ward) {
-		file, err := os.Create(filepath.Join(w.t.TempDir(), "saved.hfb"))
+		file, err := os.Create(filepath.Join(memdir.New(w.t), "saved.hfb"))
 		w.must(err)
 		w.must(errors.Join(w.nodes[0].server.saveBackup(w.t.Context(), file, func(float64) {}), file.Close()))
 		for _, n := range w.nodes {
@@ -108,7 +108,7 @@ var mishaps = []mishap{
 			w.must(err)
 			state, err := repository.Load(w.t.Context(), backup.LoadOptions{Key: c.EncryptionKey})
 			w.must(err)
-			c.Dir, c.Bootstrap = w.t.TempDir(), false
+			c.Dir, c.Bootstrap = memdir.New(w.t), false
 			_, err = repository.Restore(w.t.Context(), state, recovery.Options{Dir: c.Dir, Name: c.Name, Key: c.EncryptionKey})
 			w.must(err)
 		})
@@ -171,12 +171,12 @@ var mishaps = []mishap{
 		"critical restart: n2 could not restart: ...keyset.json is missing",
 	}},
 	{name: "a data directory is moved", cause: func(w *ward) {
-		w.must(os.Rename(w.nodes[1].Dir, filepath.Join(w.t.TempDir(), "moved")))
+		w.must(os.Rename(w.nodes[1].Dir, filepath.Join(memdir.New(w.t), "moved")))
 		w.want("!warning encryption: the key file of n1 is inside")
 	}, want: []string{"critical restart: n1 could not restart: ...node.json"}},
 
 	{name: "resources are scarce", setup: func(w *ward) {
-		w.nodes[2].Audit = &config.Audit{Dir: w.t.TempDir(), MaxSizeMiB: 16, MaxAge: time.Hour}
+		w.nodes[2].Audit = &config.Audit{Dir: memdir.New(w.t), MaxSizeMiB: 16, MaxAge: time.Hour}
 	}, cause: func(w *ward) {
 		w.nodes[1].diskUsed.Store(90 * gib)
 		w.nodes[1].memoryUsed.Store(750)
@@ -234,12 +234,12 @@ var mishaps = []mishap{
 		w.restart(1, func(c *Config) { c.Backup.URL = "" })
 		w.settle()
 		w.restart(2, func(c *Config) {
-			c.OpenBucket = func(context.Context, *url.URL) (store.Store, error) { return store.Dir(w.t.TempDir()), nil }
+			c.OpenBucket = func(context.Context, *url.URL) (store.Store, error) { return store.Dir(memdir.New(w.t)), nil }
 		})
 	}, want: []string{"warning backups: n1 has no backup store", "warning backups: n2 does not find the newest backup"}},
 	{name: "the store and the key are inside the data directory", size: 1, cause: func(w *ward) {
 		w.restart(0, func(c *Config) {
-			link := filepath.Join(w.t.TempDir(), "link")
+			link := filepath.Join(memdir.New(w.t), "link")
 			w.must(os.Symlink(c.Dir, link))
 			w.must(os.Rename(c.EncryptionKey.Location, filepath.Join(c.Dir, "key")))
 			w.must(os.Mkdir(filepath.Join(c.Dir, "backups"), 0o700))
@@ -268,7 +268,7 @@ func checkOf(pattern string) (severity, check string) {
 func TestDoctor(t *testing.T) {
 	for _, m := range mishaps {
 		t.Run(m.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			InBubble(t, func(t *testing.T) {
 				w := startWard(t, cmp.Or(m.size, 3), m.setup)
 				w.want("!critical", "!warning", "!unknown")
 				m.cause(w)
@@ -285,21 +285,23 @@ func TestDoctor(t *testing.T) {
 }
 
 func TestEveryDoctorCheckHasAMishap(t *testing.T) {
-	for _, check := range doctor.Checks() {
-		if !slices.ContainsFunc(mishaps, func(m mishap) bool {
-			return slices.ContainsFunc(m.want, func(pattern string) bool {
-				severity, name := checkOf(pattern)
-				return name == check && (severity == "critical" || severity == "warning")
-			})
-		}) {
-			t.Errorf("no mishap makes the %s check fail", check)
+	InBubble(t, func(t *testing.T) {
+		for _, check := range doctor.Checks() {
+			if !slices.ContainsFunc(mishaps, func(m mishap) bool {
+				return slices.ContainsFunc(m.want, func(pattern string) bool {
+					severity, name := checkOf(pattern)
+					return name == check && (severity == "critical" || severity == "warning")
+				})
+			}) {
+				t.Errorf("no mishap makes the %s check fail", check)
+			}
 		}
-	}
+	})
 }
 
 // HF-26.9: the steps of a CA rotation, in the right order, cause no finding. The probe of the store is no backup.
 func TestDoctorPassesHealthyCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		w := startWard(t, 3, nil)
 		next := pkitest.NewCA(t)
 		for _, n := range w.nodes {
@@ -317,7 +319,7 @@ func TestDoctorPassesHealthyCluster(t *testing.T) {
 
 // HF-24.4, HF-26.9
 func TestBackupIsRepeatedWhenItsKeyIsLost(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		w := startWard(t, 3, func(w *ward) {
 			own, _ := encryption.GenerateKey()
 			w.must(os.WriteFile(w.nodes[0].EncryptionKey.Location, []byte(own), 0o600))
@@ -326,7 +328,7 @@ func TestBackupIsRepeatedWhenItsKeyIsLost(t *testing.T) {
 		w.nodes[0].server.Kill()
 		w.settle()
 		w.restart(0, func(c *Config) {
-			c.Dir, c.Bootstrap, c.Join, c.EncryptionKey = t.TempDir(), false, []string{w.nodes[1].PeerAddr}, w.nodes[1].EncryptionKey
+			c.Dir, c.Bootstrap, c.Join, c.EncryptionKey = memdir.New(t), false, []string{w.nodes[1].PeerAddr}, w.nodes[1].EncryptionKey
 		})
 		w.settle()
 		w.want("warning backups: ...not encrypted with a key of this node")
@@ -340,7 +342,7 @@ func TestBackupIsRepeatedWhenItsKeyIsLost(t *testing.T) {
 
 // HF-26.11
 func TestDoctorFollowsTokenRotation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		w := startWard(t, 1, nil)
 		wantExpiry := func(want float64) {
 			t.Helper()

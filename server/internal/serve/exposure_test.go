@@ -76,44 +76,46 @@ func TestNonLoopbackListenerRequiresSecurity(t *testing.T) {
 
 // HF-13.2
 func TestInsecureAndPprofAreOptIn(t *testing.T) {
-	t.Parallel()
-	for on, metric := range map[bool]string{false: "\nholdfast_insecure 0", true: "\nholdfast_insecure 1"} {
-		s := launchSingle(t, func(c *Config) { c.Insecure, c.Pprof = on, on }).server.Load()
-		status, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(unpooled, s.ClientURL())).GetStatus(t.Context(), &v1.GetStatusRequest{})
-		if err != nil || status.GetInsecure() != on {
-			t.Errorf("insecure = %t: got status %v, %v", on, status, err)
+	InBubble(t, func(t *testing.T) {
+		for on, metric := range map[bool]string{false: "\nholdfast_insecure 0", true: "\nholdfast_insecure 1"} {
+			s := launchSingle(t, func(c *Config) { c.Insecure, c.Pprof = on, on }).server.Load()
+			status, err := holdfastv1connect.NewClusterServiceClient(rpcclient.New(Unpooled, s.ClientURL())).GetStatus(t.Context(), &v1.GetStatusRequest{})
+			if err != nil || status.GetInsecure() != on {
+				t.Errorf("insecure = %t: got status %v, %v", on, status, err)
+			}
+			if _, body := (httpCall{url: s.AdminURL() + "/metrics"}).do(t, Unpooled); !strings.Contains(body, metric) {
+				t.Errorf("the metrics lack %q", metric)
+			}
+			if code, _ := (httpCall{url: s.AdminURL() + "/debug/pprof/cmdline"}).do(t, Unpooled); (code == http.StatusOK) != on {
+				t.Errorf("pprof = %t: got status %d", on, code)
+			}
 		}
-		if _, body := (httpCall{url: s.AdminURL() + "/metrics"}).do(t, unpooled); !strings.Contains(body, metric) {
-			t.Errorf("the metrics lack %q", metric)
-		}
-		if code, _ := (httpCall{url: s.AdminURL() + "/debug/pprof/cmdline"}).do(t, unpooled); (code == http.StatusOK) != on {
-			t.Errorf("pprof = %t: got status %d", on, code)
-		}
-	}
+	})
 }
 
 // HF-13.3
 func TestWebPagesCannotUseOpenNode(t *testing.T) {
-	t.Parallel()
-	n := launchSingle(t, func(c *Config) { c.AllowHosts, c.AdvertiseClient = []string{"Locks.example"}, "http://n1.example:1" })
-	acquire, metrics := "http://"+n.ClientAddr+holdfastv1connect.LockServiceAcquireProcedure, "http://"+n.AdminAddr+"/metrics"
-	for _, host := range []string{"evil.example:7480", "localhost.evil.example", "127.0.0.1.evil.example", "a.locks.example"} {
-		for _, call := range []httpCall{{http.MethodPost, acquire, host, "application/json"}, {url: metrics, host: host}} {
-			if code, body := call.do(t, unpooled); code != http.StatusForbidden || !strings.Contains(body, "--allow-host") {
-				t.Errorf("%v: got %d %.100s", call, code, body)
+	InBubble(t, func(t *testing.T) {
+		n := launchSingle(t, func(c *Config) { c.AllowHosts, c.AdvertiseClient = []string{"Locks.example"}, "http://n1.example:1" })
+		acquire, metrics := "http://"+n.ClientAddr+holdfastv1connect.LockServiceAcquireProcedure, "http://"+n.AdminAddr+"/metrics"
+		for _, host := range []string{"evil.example:7480", "localhost.evil.example", "127.0.0.1.evil.example", "a.locks.example"} {
+			for _, call := range []httpCall{{http.MethodPost, acquire, host, "application/json"}, {url: metrics, host: host}} {
+				if code, body := call.do(t, Unpooled); code != http.StatusForbidden || !strings.Contains(body, "--allow-host") {
+					t.Errorf("%v: got %d %.100s", call, code, body)
+				}
 			}
 		}
-	}
-	for _, host := range []string{"localhost", "LOCALHOST.:80", "[::1]:7480", "10.0.0.1", "locks.example:443", "n1.example"} {
-		if code, _ := (httpCall{url: metrics, host: host}).do(t, unpooled); code != http.StatusOK {
-			t.Errorf("host %s: got status %d", host, code)
+		for _, host := range []string{"localhost", "LOCALHOST.:80", "[::1]:7480", "10.0.0.1", "locks.example:443", "n1.example"} {
+			if code, _ := (httpCall{url: metrics, host: host}).do(t, Unpooled); code != http.StatusOK {
+				t.Errorf("host %s: got status %d", host, code)
+			}
 		}
-	}
-	// A browser sends these types to another site without a CORS preflight.
-	for _, simple := range []string{"", "text/plain", "text/plain; application/json", "application/x-www-form-urlencoded", "multipart/form-data"} {
-		if code, _ := (httpCall{http.MethodPost, acquire, "", simple}).do(t, unpooled); code != http.StatusUnsupportedMediaType {
-			t.Errorf("content type %q: got status %d", simple, code)
+		// A browser sends these types to another site without a CORS preflight.
+		for _, simple := range []string{"", "text/plain", "text/plain; application/json", "application/x-www-form-urlencoded", "multipart/form-data"} {
+			if code, _ := (httpCall{http.MethodPost, acquire, "", simple}).do(t, Unpooled); code != http.StatusUnsupportedMediaType {
+				t.Errorf("content type %q: got status %d", simple, code)
+			}
 		}
-	}
-	n.wantOutcome(v1.Outcome_OUTCOME_GRANTED)
+		n.wantOutcome(v1.Outcome_OUTCOME_GRANTED)
+	})
 }

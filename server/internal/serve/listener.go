@@ -84,7 +84,7 @@ func (e *ListenError) Hint() string {
 }
 
 func (s *Server) listen(port, addr string) (net.Listener, error) {
-	l, err := s.config.network.Listen("tcp", addr)
+	l, err := s.config.Network.Listen("tcp", addr)
 	if err != nil {
 		return nil, &ListenError{Port: port, Addr: addr, InUse: errors.Is(err, syscall.EADDRINUSE), Err: err}
 	}

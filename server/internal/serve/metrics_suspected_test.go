@@ -10,7 +10,6 @@ import (
 
 // HF-8.8: the leader counts the suspected deadlocks of all namespaces, and a follower counts none.
 func TestOnlyTheLeaderCountsSuspectedDeadlocks(t *testing.T) {
-	t.Parallel()
 	open := func(namespace string) lockcmd.Command {
 		return &lockcmd.OpenSession{Namespace: namespace, TTL: 60_000}
 	}

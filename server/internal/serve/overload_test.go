@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -74,8 +73,8 @@ func (w *ward) wantOverloaded(want ...string) {
 
 // HF-10.10, HF-26.9
 func TestOverloadIsReportedUntilItEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := startWard(t, 3, nil)
+	InBubble(t, func(t *testing.T) {
+		w := startWard(t, 3, withoutTLS)
 		monitor := w.createToken("monitor", "7776000s").GetSecret()
 		refused := float64(w.overload(1))
 

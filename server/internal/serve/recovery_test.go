@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
@@ -60,8 +60,7 @@ func (n *supervised) DialContext(ctx context.Context, network, address string) (
 
 // testSite runs test with a cluster in which "job" is held.
 func testSite(t *testing.T, test func(s *site, n1, n2, n3 *supervised)) {
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // epochs come from the clock
+	serve.InBubble(t, func(t *testing.T) {
 		s := &site{t: t}
 		for range 3 {
 			n := s.add()
@@ -77,9 +76,9 @@ func testSite(t *testing.T, test func(s *site, n1, n2, n3 *supervised)) {
 func (s *site) add() *supervised {
 	host := fmt.Sprint("127.0.0.", len(s.nodes)+1)
 	n := &supervised{site: s, stop: func() {}, Config: serve.Config{
-		Dir: s.t.TempDir(), ClientAddr: host + ":7480", PeerAddr: host + ":7481", Logger: slog.New(slog.DiscardHandler),
+		Dir: memdir.New(s.t), ClientAddr: host + ":7480", PeerAddr: host + ":7481", Logger: slog.New(slog.DiscardHandler),
 	}}
-	n.SetNetwork(n)
+	n.Network = n
 	s.nodes = append(s.nodes, n)
 	s.t.Cleanup(func() { n.stop() })
 	return n
@@ -106,7 +105,7 @@ func (n *supervised) start() {
 }
 
 func (n *supervised) run(ctx context.Context, config serve.Config) error {
-	server, err := serve.Start(ctx, config)
+	server, err := serve.StartInMemory(ctx, config)
 	if err != nil {
 		return err
 	}
@@ -120,7 +119,7 @@ func (n *supervised) run(ctx context.Context, config serve.Config) error {
 
 func (n *supervised) wipe() {
 	n.stop()
-	n.Dir = n.site.t.TempDir()
+	n.Dir = memdir.New(n.site.t)
 }
 
 // recoverFrom gives the stopped node a directory that is recovered from source.

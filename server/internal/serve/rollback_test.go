@@ -20,6 +20,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
@@ -35,13 +36,18 @@ func withoutStore(w *ward) {
 
 // inWard runs a test in virtual time.
 func inWard(t *testing.T, size int, test func(w *ward)) {
-	synctest.Test(t, func(t *testing.T) { test(startWard(t, size, withoutStore)) })
+	InBubble(t, func(t *testing.T) {
+		test(startWard(t, size, func(w *ward) {
+			withoutStore(w)
+			withoutTLS(w)
+		}))
+	})
 }
 
 // copyDir returns a copy of a node's data directory, as a volume snapshot would make it.
 func (w *ward) copyDir(i int) string {
 	synctest.Wait()
-	dir := w.t.TempDir()
+	dir := memdir.New(w.t)
 	w.must(os.CopyFS(dir, os.DirFS(w.nodes[i].Dir)))
 	return dir
 }
@@ -143,7 +149,7 @@ func startGrown(t *testing.T) (w *ward, alone string) {
 
 // HF-10.11: the copy says that n0 is the only voter.
 func TestNodeRevertedToBeforeItHadPeersCatchesUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		w, alone := startGrown(t)
 		w.nodes[0].server.Kill()
 		w.settle()
@@ -159,7 +165,7 @@ func TestNodeRevertedToBeforeItHadPeersCatchesUp(t *testing.T) {
 
 // HF-10.11: no evidence exists while the others are down.
 func TestNodeThatLedAloneAfterARevertStopsForGood(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		w, alone := startGrown(t)
 		for _, n := range w.nodes {
 			n.server.Kill()
@@ -169,7 +175,7 @@ func TestNodeThatLedAloneAfterARevertStopsForGood(t *testing.T) {
 		w.start(w.nodes[1])
 		w.start(w.nodes[2])
 		w.wantStopped(w.nodes[0], "has led alone since")
-		if s, err := Start(t.Context(), w.nodes[0].Config); err == nil {
+		if s, err := StartInMemory(t.Context(), w.nodes[0].Config); err == nil {
 			s.Kill()
 			t.Fatal("n0 restarted")
 		}
@@ -228,11 +234,12 @@ func TestOnlyVoterWithDamagedLastBlockStartsInGrace(t *testing.T) {
 
 // inAuditedWard is like inWard, but each node has its audit log outside its data directory.
 func inAuditedWard(t *testing.T, size int, test func(w *ward)) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		test(startWard(t, size, func(w *ward) {
 			withoutStore(w)
+			withoutTLS(w)
 			for _, n := range w.nodes {
-				n.Audit = &config.Audit{Dir: t.TempDir(), MaxSizeMiB: 16, MaxAge: time.Hour}
+				n.Audit = &config.Audit{Dir: memdir.New(t), MaxSizeMiB: 16, MaxAge: time.Hour}
 			}
 		}))
 	})
@@ -256,7 +263,7 @@ func TestAuditLogStopsARevertedOnlyVoter(t *testing.T) {
 		n := w.nodes[0]
 		n.server.Kill()
 		n.Dir = old
-		s, err := Start(w.t.Context(), n.Config)
+		s, err := StartInMemory(w.t.Context(), n.Config)
 		if err == nil {
 			time.Sleep(10 * time.Second)
 			s.Kill()
@@ -339,7 +346,7 @@ func TestNodeStopsWhenACopyHasTakenOver(t *testing.T) {
 	inWard(t, 3, func(w *ward) {
 		clone := &wardNode{Config: w.nodes[1].Config}
 		clone.Dir, clone.ClientAddr, clone.PeerAddr = w.copyDir(1), "127.0.0.1:7101", "127.0.0.1:8101"
-		clone.network = avoiding{&w.network, w.nodes[1].PeerAddr}
+		clone.Network = avoiding{&w.network, w.nodes[1].PeerAddr}
 		w.start(clone)
 		w.wantStopped(w.nodes[1], "has seen a copy of this node take over at 127.0.0.1:8101")
 		w.nodes[2].server.Kill()

@@ -1,9 +1,13 @@
+// The nodes make thousands of TLS handshakes. These settings select X25519, the cheapest key exchange.
+//go:debug tlsmlkem=0
+//go:debug tlsdemote256ecc=0
+
 package serve_test
 
 import (
 	"errors"
-	"flag"
 	"net/http"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -17,19 +21,34 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
-	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
+	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
 func TestMain(m *testing.M) {
-	// These tests mostly wait for timeouts, so parallelism need not depend on the number of CPUs.
-	// Those in virtual time never wait, and are not parallel, because they would starve the others.
-	// An explicit -parallel flag is parsed later and takes precedence.
-	if err := flag.Set("test.parallel", "4"); err != nil {
-		panic(err)
-	}
+	debug.SetGCPercent(400) // the heap is small, and collections would take a tenth of the time
 	goleak.VerifyTestMain(m)
+}
+
+// inMemory is the option that lets a server of holdfasttest run in a bubble.
+func inMemory(t *testing.T) holdfasttest.Option {
+	return func(c *serve.Config) {
+		c.Network, c.Dir = serve.TestNetwork, memdir.New(t)
+		c.ClientAddr, c.PeerAddr, c.AdminAddr = serve.TestNetwork.FreeAddr(), serve.TestNetwork.FreeAddr(), serve.TestNetwork.FreeAddr()
+	}
+}
+
+func startServer(t *testing.T) *holdfasttest.Server {
+	t.Helper()
+	return holdfasttest.Start(t, inMemory(t))
+}
+
+// startCluster starts three voters.
+func startCluster(t *testing.T) *holdfasttest.Cluster {
+	t.Helper()
+	return holdfasttest.StartCluster(t, 3, inMemory(t))
 }
 
 // client bundles the RPC clients for one node. Each client has its own connection pool.
@@ -43,7 +62,7 @@ type client struct {
 
 func newClient(t testing.TB, url string, options ...connecthttp.Option) *client {
 	t.Helper()
-	return newClientOn(t, peerport.SystemNetwork{}, url, options...)
+	return newClientOn(t, serve.TestNetwork, url, options...)
 }
 
 func newClientOn(t testing.TB, network peerport.Network, url string, options ...connecthttp.Option) *client {
@@ -104,8 +123,6 @@ func errorDetail(t testing.TB, err error) *v1.Error {
 }
 
 func TestAllProtocolsAndEncodings(t *testing.T) {
-	t.Parallel()
-	srv := holdfasttest.Start(t)
 	for name, options := range map[string][]connecthttp.Option{
 		"connect":       nil,
 		"connect json":  {connecthttp.WithProtoJSON()},
@@ -115,22 +132,24 @@ func TestAllProtocolsAndEncodings(t *testing.T) {
 		"grpc-web json": {connecthttp.WithGRPCWeb(), connecthttp.WithProtoJSON()},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newClient(t, srv.URL(), options...)
-			session := c.openSession()
-			got := c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
-			released, err := c.Release(t.Context(), &v1.ReleaseRequest{
-				GrantId: got.GetGrant().GetId(), SessionId: session, RequestId: 2,
+			serve.InBubble(t, func(t *testing.T) {
+				c := newClient(t, startServer(t).URL(), options...)
+				session := c.openSession()
+				got := c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+				released, err := c.Release(t.Context(), &v1.ReleaseRequest{
+					GrantId: got.GetGrant().GetId(), SessionId: session, RequestId: 2,
+				})
+				if err != nil || released.GetDepth() != 0 {
+					t.Errorf("release: %v, %v", released, err)
+				}
+				_, err = c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: session})
+				if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_HOLDER {
+					t.Errorf("second release: got %v, want NOT_HOLDER", got)
+				}
+				if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
+					t.Error(err)
+				}
 			})
-			if err != nil || released.GetDepth() != 0 {
-				t.Errorf("release: %v, %v", released, err)
-			}
-			_, err = c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: session})
-			if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_NOT_HOLDER {
-				t.Errorf("second release: got %v, want NOT_HOLDER", got)
-			}
-			if _, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: session}); err != nil {
-				t.Error(err)
-			}
 		})
 	}
 }
@@ -138,68 +157,71 @@ func TestAllProtocolsAndEncodings(t *testing.T) {
 // HF-2.1: after a cluster is recreated, an old client's session ID must not match a new session,
 // even if each was the first session of its cluster.
 func TestSessionOfAnotherClusterIsNotFound(t *testing.T) {
-	t.Parallel()
-	stale := newClient(t, holdfasttest.Start(t).URL()).openSession()
-	c := newClient(t, holdfasttest.Start(t).URL())
-	c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: c.openSession(), RequestId: 1})
+	serve.InBubble(t, func(t *testing.T) {
+		stale := newClient(t, startServer(t).URL()).openSession()
+		c := newClient(t, startServer(t).URL())
+		c.mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: c.openSession(), RequestId: 1})
 
-	_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: stale, Abandon: true})
+		_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: stale, Abandon: true})
 
-	c.wantOutcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
-	if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
-		t.Errorf("closing a session of another cluster: %v", got)
-	}
+		c.wantOutcome(&v1.AcquireRequest{Name: "a"}, v1.Outcome_OUTCOME_HELD)
+		if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
+			t.Errorf("closing a session of another cluster: %v", got)
+		}
+	})
 }
 
 // HF-2.1: a session ID that is slightly off does not close another session.
 func TestMistypedSessionIsNotFound(t *testing.T) {
-	t.Parallel()
-	c := newClient(t, holdfasttest.Start(t).URL())
-	_, mine, _ := c.openSession(), c.openSession(), c.openSession()
-	for _, typo := range []uint64{mine - 1, mine + 1} {
-		_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: typo})
-		if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
-			t.Errorf("closing %d instead of %d: %v", typo, mine, got)
+	serve.InBubble(t, func(t *testing.T) {
+		c := newClient(t, startServer(t).URL())
+		_, mine, _ := c.openSession(), c.openSession(), c.openSession()
+		for _, typo := range []uint64{mine - 1, mine + 1} {
+			_, err := c.sessions.CloseSession(t.Context(), &v1.CloseSessionRequest{SessionId: typo})
+			if got := errorDetail(t, err); got.GetReason() != v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND {
+				t.Errorf("closing %d instead of %d: %v", typo, mine, got)
+			}
 		}
-	}
+	})
 }
 
 // Acquires block on all three nodes, and a release through one node unblocks them in sequence.
 func TestEveryNodeServesBlockingAcquires(t *testing.T) {
-	t.Parallel()
-	cluster := holdfasttest.StartCluster(t, 3)
-	var clients []*client
-	for _, url := range cluster.URLs() {
-		clients = append(clients, newClient(t, url))
-	}
-	session := clients[0].openSession()
-	held := clients[0].mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
-	var waits sync.WaitGroup
-	for i, c := range clients {
-		waits.Go(func() {
-			got, err := c.Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute)})
-			if err != nil || got.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
-				t.Errorf("wait at node %d: %v, %v", i, got, err)
-				return
-			}
-			if got.GetGrant().GetToken() <= held.GetGrant().GetToken() {
-				t.Errorf("token %d is not above %d", got.GetGrant().GetToken(), held.GetGrant().GetToken())
-			}
-			if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
-				t.Error(err)
-			}
+	serve.InBubble(t, func(t *testing.T) {
+		cluster := startCluster(t)
+		var clients []*client
+		for _, url := range cluster.URLs() {
+			clients = append(clients, newClient(t, url))
+		}
+		session := clients[0].openSession()
+		held := clients[0].mustAcquire(&v1.AcquireRequest{Name: "a", SessionId: session, RequestId: 1})
+		var waits sync.WaitGroup
+		for i, c := range clients {
+			waits.Go(func() {
+				got, err := c.Acquire(t.Context(), &v1.AcquireRequest{Name: "a", Wait: durationpb.New(time.Minute)})
+				if err != nil || got.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
+					t.Errorf("wait at node %d: %v, %v", i, got, err)
+					return
+				}
+				if got.GetGrant().GetToken() <= held.GetGrant().GetToken() {
+					t.Errorf("token %d is not above %d", got.GetGrant().GetToken(), held.GetGrant().GetToken())
+				}
+				if _, err := c.Release(t.Context(), &v1.ReleaseRequest{GrantId: got.GetGrant().GetId(), SessionId: got.GetSessionId()}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		waitFor(t, "three waiters", func() bool {
+			status, err := clients[1].cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
+			return err == nil && status.GetWaiting() == 3
 		})
-	}
-	waitFor(t, "three waiters", func() bool {
-		status, err := clients[1].cluster.GetStatus(t.Context(), &v1.GetStatusRequest{})
-		return err == nil && status.GetWaiting() == 3
+		if _, err := clients[2].Release(t.Context(), &v1.ReleaseRequest{
+			GrantId: held.GetGrant().GetId(), SessionId: session, RequestId: 2,
+		}); err != nil {
+			t.Error(err)
+		}
+		waits.Wait()
 	})
-	if _, err := clients[2].Release(t.Context(), &v1.ReleaseRequest{
-		GrantId: held.GetGrant().GetId(), SessionId: session, RequestId: 2,
-	}); err != nil {
-		t.Error(err)
-	}
-	waits.Wait()
 }
 
-var waitFor = poll.Poller{Interval: 5 * time.Millisecond, Timeout: 20 * time.Second}.Until
+var waitFor = serve.WaitFor

@@ -106,7 +106,7 @@ type Server struct {
 	cancelBackground context.CancelFunc
 	tasks            sync.WaitGroup // background tasks and accept loops
 	failed           chan error     // receives the first fatal error
-	stopOnce         sync.Once
+	stopping         atomic.Bool    // set by the first stop or abort, which shuts the node down
 	finishOnce       sync.Once
 	stopped          chan struct{} // closed after shutdown, once stopErr is set
 	stopErr          error
@@ -215,7 +215,7 @@ func (s *Server) openPeerPort(dir *datadir.Dir) error {
 		Standing:  referee.Standing,
 		OnForeign: s.onForeignPeer,
 		WrapConn:  s.peerTraffic.Conn,
-		Network:   s.config.network,
+		Network:   s.config.Network,
 		Logger:    s.log,
 
 		TLS:                  s.peerTLS,

@@ -28,7 +28,7 @@ type sharding struct {
 
 func newSharding(s *Server) *sharding {
 	settings := s.config.Sharding
-	sh := &sharding{server: s, transport: directory.NewHTTPTransport(settings)}
+	sh := &sharding{server: s, transport: directory.NewHTTPTransport(settings, s.config.Network.DialContext)}
 	sh.Node = directory.New(directory.Config{
 		Name: settings.Name, Clusters: settings.Endpoints(), Directory: settings.Directory, Authenticates: s.config.Authenticate,
 		StartOffline: settings.StartOffline, Confirmation: &sh.continuity,

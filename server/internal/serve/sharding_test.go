@@ -13,7 +13,7 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
-	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memdir"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
@@ -34,8 +34,8 @@ func startShard(t *testing.T, ca *pkitest.CA, addr, adminToken string, sharding 
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	for range 2 {
-		settings.Dir = t.TempDir()
-		node, err := serve.Start(t.Context(), settings)
+		settings.Dir = memdir.New(t)
+		node, err := serve.StartInMemory(t.Context(), settings)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -58,56 +58,57 @@ func wantAudited(t *testing.T, client *http.Client, url, principal, action strin
 // HF-31.1, HF-31.2, HF-31.13: the directory uses a token, which is wrong at first, and the member uses a
 // certificate without any role.
 func TestSecuredClustersMoveNamespace(t *testing.T) {
-	t.Parallel()
-	ca, eastAddr, westAddr, token := pkitest.NewCA(t), ports.For(t), ports.For(t), authn.GenerateAdminToken()
-	east, west, files, root := "https://"+eastAddr, "https://"+westAddr, ca.Dir(ca.Client("west")), ca.HTTPClient(ca.Client("root"))
-	caFile, tokenFile := filepath.Join(files, pki.CAFile), filepath.Join(files, "token")
-	setToken := func(token string) {
-		if err := os.WriteFile(tokenFile, []byte(token+"\n"), 0o600); err != nil {
+	serve.InBubble(t, func(t *testing.T) {
+		ca, eastAddr, westAddr, token := pkitest.NewCA(t), serve.TestNetwork.FreeAddr(), serve.TestNetwork.FreeAddr(), authn.GenerateAdminToken()
+		east, west, files, root := "https://"+eastAddr, "https://"+westAddr, ca.Dir(ca.Client("west")), serve.TLSClient(t, ca, ca.Client("root"))
+		caFile, tokenFile := filepath.Join(files, pki.CAFile), filepath.Join(files, "token")
+		setToken := func(token string) {
+			if err := os.WriteFile(tokenFile, []byte(token+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		setToken(authn.GenerateAdminToken())
+		startShard(t, ca, westAddr, token, config.Sharding{
+			Name: "west", Directory: []string{east + "/"},
+			CAFile: caFile, CertFile: filepath.Join(files, pki.CertFile), KeyFile: filepath.Join(files, pki.KeyFile),
+		})
+		startShard(t, ca, eastAddr, "", config.Sharding{
+			Name: "east", Clusters: []string{"east=" + east, "west=" + west}, CAFile: caFile, TokenFile: tokenFile,
+		})
+		namespaces := holdfastv1connect.NewNamespaceServiceClient(rpcclient.New(root, east))
+		status := func() *v1.GetDirectoryResponse {
+			resp, _ := namespaces.GetDirectory(t.Context(), &v1.GetDirectoryRequest{})
+			return resp
+		}
+		acquire := func(url string) (*v1.Grant, *v1.Error) {
+			resp, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(root, url)).Acquire(t.Context(), &v1.AcquireRequest{Namespace: "billing", Name: "a"})
+			return resp.GetGrant(), apierror.FromError(err)
+		}
+		waitFor(t, "a rejected token", func() bool { return strings.Contains(status().GetError(), "unauthenticated") })
+		for _, url := range []string{east, west} {
+			if _, err := acquire(url); err.GetReason() != apierror.NamespaceUnavailable {
+				t.Fatalf("before the survey: got %v, want NAMESPACE_UNAVAILABLE", err)
+			}
+		}
+
+		setToken(token)
+		waitFor(t, "ready clusters", func() bool {
+			clusters := status().GetClusters()
+			return len(clusters) == 2 && clusters[0].GetReady() && clusters[1].GetReady()
+		})
+		if _, err := namespaces.MoveNamespace(t.Context(), &v1.MoveNamespaceRequest{Namespace: "billing", Cluster: "west"}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	setToken(authn.GenerateAdminToken())
-	startShard(t, ca, westAddr, token, config.Sharding{
-		Name: "west", Directory: []string{east + "/"},
-		CAFile: caFile, CertFile: filepath.Join(files, pki.CertFile), KeyFile: filepath.Join(files, pki.KeyFile),
+		waitFor(t, "a grant in the target", func() bool {
+			grant, _ := acquire(west)
+			return grant != nil
+		})
+		waitFor(t, "a redirect by the source", func() bool {
+			_, err := acquire(east)
+			return slices.Equal(err.GetHome().GetEndpoints(), []string{west})
+		})
+		wantAudited(t, root, east, "cert:root", "namespace.move")
+		wantAudited(t, root, east, "node:", "namespace.commit")
+		wantAudited(t, root, west, "system:admin", "sharding.place")
 	})
-	startShard(t, ca, eastAddr, "", config.Sharding{
-		Name: "east", Clusters: []string{"east=" + east, "west=" + west}, CAFile: caFile, TokenFile: tokenFile,
-	})
-	namespaces := holdfastv1connect.NewNamespaceServiceClient(rpcclient.New(root, east))
-	status := func() *v1.GetDirectoryResponse {
-		resp, _ := namespaces.GetDirectory(t.Context(), &v1.GetDirectoryRequest{})
-		return resp
-	}
-	acquire := func(url string) (*v1.Grant, *v1.Error) {
-		resp, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(root, url)).Acquire(t.Context(), &v1.AcquireRequest{Namespace: "billing", Name: "a"})
-		return resp.GetGrant(), apierror.FromError(err)
-	}
-	waitFor(t, "a rejected token", func() bool { return strings.Contains(status().GetError(), "unauthenticated") })
-	for _, url := range []string{east, west} {
-		if _, err := acquire(url); err.GetReason() != apierror.NamespaceUnavailable {
-			t.Fatalf("before the survey: got %v, want NAMESPACE_UNAVAILABLE", err)
-		}
-	}
-
-	setToken(token)
-	waitFor(t, "ready clusters", func() bool {
-		clusters := status().GetClusters()
-		return len(clusters) == 2 && clusters[0].GetReady() && clusters[1].GetReady()
-	})
-	if _, err := namespaces.MoveNamespace(t.Context(), &v1.MoveNamespaceRequest{Namespace: "billing", Cluster: "west"}); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "a grant in the target", func() bool {
-		grant, _ := acquire(west)
-		return grant != nil
-	})
-	waitFor(t, "a redirect by the source", func() bool {
-		_, err := acquire(east)
-		return slices.Equal(err.GetHome().GetEndpoints(), []string{west})
-	})
-	wantAudited(t, root, east, "cert:root", "namespace.move")
-	wantAudited(t, root, east, "node:", "namespace.commit")
-	wantAudited(t, root, west, "system:admin", "sharding.place")
 }

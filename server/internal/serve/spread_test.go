@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -18,9 +17,10 @@ import (
 
 // HF-10.14
 func TestBusyLeaderNamesItsReadyFollowers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	InBubble(t, func(t *testing.T) {
 		var delay atomic.Int64
 		w := startWard(t, 3, func(w *ward) {
+			withoutTLS(w)
 			w.nodes[0].cpuDelay = func(*admission.Throttle) time.Duration { return time.Duration(delay.Load()) }
 		})
 		w.client.Transport.(*http.Transport).DisableKeepAlives = false

@@ -26,7 +26,8 @@ func (s *Server) AwaitSpareVoter(ctx context.Context) {
 func (s *Server) Stop(ctx context.Context) { s.stop(ctx, nil) }
 
 func (s *Server) stop(ctx context.Context, cause error) {
-	s.stopOnce.Do(func() {
+	begun := s.stopping.Swap(true)
+	if !begun {
 		led := s.proposer.IsLeader()
 		s.cancelBackground() // also fails /readyz
 		s.services.Stop()
@@ -41,7 +42,7 @@ func (s *Server) stop(ctx context.Context, cause error) {
 			s.flushBackups(led)
 		}
 		s.close(cause)
-	})
+	}
 	<-s.stopped
 }
 
@@ -68,14 +69,12 @@ func (s *Server) drainHTTP(ctx context.Context) {
 
 // Kill stops the node without draining or transferring leadership. Tests use it to simulate a
 // crash.
-func (s *Server) Kill() {
-	s.abort(nil)
-	<-s.stopped
-}
+func (s *Server) Kill() { s.abort(nil) }
 
 // abort stops the node immediately and makes Wait return err. The node may be only partly opened.
 func (s *Server) abort(err error) {
-	s.stopOnce.Do(func() {
+	begun := s.stopping.Swap(true)
+	if !begun {
 		s.cancelBackground()
 		expired, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -91,7 +90,8 @@ func (s *Server) abort(err error) {
 			_ = server.Close()
 		}
 		s.close(err)
-	})
+	}
+	<-s.stopped
 }
 
 // close is the last step of both Stop and abort. It releases resources and waits for goroutines.

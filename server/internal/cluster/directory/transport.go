@@ -30,7 +30,7 @@ const (
 type Credentials interface {
 	// Token returns the bearer token for a call, or "".
 	Token() (string, error)
-	// TLSConfig returns the configuration for a new connection.
+	// TLSConfig returns a new configuration, for one connection.
 	TLSConfig() (*tls.Config, error)
 }
 
@@ -42,18 +42,33 @@ type HTTPTransport struct {
 	next        sync.Map // first endpoint of a cluster to the index of the endpoint to try next
 }
 
-// NewHTTPTransport returns a transport, which the caller must close.
-func NewHTTPTransport(credentials Credentials) *HTTPTransport {
-	dialer := &net.Dialer{Timeout: callTimeout}
+// NewHTTPTransport returns a transport that connects with dial. The caller must close it.
+func NewHTTPTransport(credentials Credentials, dial func(ctx context.Context, network, addr string) (net.Conn, error)) *HTTPTransport {
 	return &HTTPTransport{credentials: credentials, pool: &http.Transport{
 		IdleConnTimeout: time.Minute,
-		DialContext:     dialer.DialContext,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			defer cancel()
+			return dial(ctx, network, addr)
+		},
 		DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			config, err := credentials.TLSConfig()
 			if err != nil {
 				return nil, err
 			}
-			return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, addr)
+			config.ServerName, _, _ = net.SplitHostPort(addr) // the pool always adds a port
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			defer cancel()
+			raw, err := dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			conn := tls.Client(raw, config)
+			if err := conn.HandshakeContext(ctx); err != nil {
+				_ = raw.Close()
+				return nil, err
+			}
+			return conn, nil
 		},
 	}}
 }

@@ -56,7 +56,7 @@ func (m *Manager) memberAddresses() (addrs []string) {
 func (m *Manager) searchMembers(ctx context.Context) {
 	sleep.Repeat(ctx, pollInterval, func() {
 		parallel.Each(m.searchAddresses(), func(candidate string) {
-			parallel.Each(resolve(ctx, candidate), func(address string) {
+			parallel.Each(m.resolve(ctx, candidate), func(address string) {
 				_, _ = m.describePeer(ctx, m.peers.unpooledClient(address)) // records the address
 			})
 		})
@@ -87,8 +87,8 @@ func (m *Manager) searchAddresses() []string {
 
 // resolve expands host:port to all its IP addresses. One DNS name may cover the whole cluster, so
 // dialing only the first address could reach this node every time.
-func resolve(ctx context.Context, address string) []string {
-	return Resolver(net.DefaultResolver.LookupHost)(ctx, address)
+func (m *Manager) resolve(ctx context.Context, address string) []string {
+	return Resolver(m.config.LookupHost)(ctx, address)
 }
 
 // Resolver returns a function that expands host:port to all the IP addresses that lookupHost finds.

@@ -83,7 +83,7 @@ func (m *Manager) checkCluster(ctx context.Context) error {
 // one such cluster, or "" if there is none.
 func (m *Manager) findForeignNodes(ctx context.Context) (foreign string) {
 	for _, entry := range m.config.Join {
-		for _, address := range resolve(ctx, entry) {
+		for _, address := range m.resolve(ctx, entry) {
 			dial, cancel := context.WithTimeout(ctx, pollTimeout)
 			conn, err := m.port.DialContext(dial, "tcp", address)
 			cancel()

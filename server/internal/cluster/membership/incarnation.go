@@ -61,7 +61,7 @@ func (m *Manager) greet(ctx context.Context, addresses []string) (accepted []str
 	defer cancel()
 	var mu sync.Mutex
 	parallel.Each(addresses, func(entry string) {
-		parallel.Each(resolve(ctx, entry), func(address string) {
+		parallel.Each(m.resolve(ctx, entry), func(address string) {
 			if conn, err := m.port.DialContext(ctx, "tcp", address); err == nil {
 				_ = conn.Close()
 				mu.Lock()
