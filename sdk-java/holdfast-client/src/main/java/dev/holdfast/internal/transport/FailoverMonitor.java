@@ -177,7 +177,7 @@ final class FailoverMonitor {
       return; // the client is closed
     }
     ClientCall<AwaitLeaderRequest, AwaitLeaderResponse> call = channel.newCall(Method.AWAIT_LEADER.descriptor(),
-        CallOptions.DEFAULT.withDeadlineAfter(timeout, TimeUnit.NANOSECONDS));
+        CallOptions.DEFAULT.withDeadline(transport.config.platform.deadlineAfter(timeout)));
     call.start(new ClientCall.Listener<>() {
       private ClusterRef ref;
 
