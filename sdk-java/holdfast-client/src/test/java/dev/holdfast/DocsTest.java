@@ -98,7 +98,8 @@ class DocsTest {
   private String run(String name) throws Exception {
     ProcessBuilder program = new ProcessBuilder(
         Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-XX:TieredStopAtLevel=1",
-        "-cp", dir + File.pathSeparator + System.getProperty("java.class.path"), name);
+        "-XX:+UseSerialGC", "-cp", dir + File.pathSeparator + System.getProperty("java.class.path"),
+        WarmStart.class.getName(), TestServer.url(), name);
     program.environment().put("HOLDFAST_ENDPOINTS", TestServer.url());
     program.environment().put("HOLDFAST_BIN", TestServer.binary().toString());
     File errors = dir.resolve(name + ".err").toFile();
