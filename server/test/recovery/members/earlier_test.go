@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
 // earlierBinary is the build of the commit from which a rolling upgrade must work.
@@ -42,9 +44,9 @@ func upgradeFromEarlierBuild(t *testing.T, leaderFirst bool) {
 	check(t, os.WriteFile(policy, []byte("audit: [{namespace: default}]"), 0o600))
 	c.awaitOutput("policy apply --yes -f "+policy, 0)
 	verifyLocks := c.startLoad()
-	oldVersion := c.status().GetSemanticsVersion()
+	oldVersion := c.awaitStatus().GetSemanticsVersion()
 	c.awaitArchive()
-	indexBefore := c.status().GetBackup().GetArchivedIndex()
+	indexBefore := c.awaitStatus().GetBackup().GetArchivedIndex()
 	checkpoints := filepath.Join(t.TempDir(), "checkpoints.jsonl")
 	check(t, os.WriteFile(checkpoints, []byte(c.output(earlierBinary, "audit checkpoint")), 0o600))
 
@@ -58,7 +60,7 @@ func upgradeFromEarlierBuild(t *testing.T, leaderFirst bool) {
 		c.lead(leader)
 		n.awaitSnapshot()
 		c.awaitArchive()
-		if got := c.status().GetSemanticsVersion(); got != oldVersion {
+		if got := c.awaitStatus().GetSemanticsVersion(); got != oldVersion {
 			t.Fatalf("semantics version %d is active while a member supports only %d", got, oldVersion)
 		}
 	}
@@ -109,6 +111,16 @@ func upgradeFromEarlierBuild(t *testing.T, leaderFirst bool) {
 	}
 }
 
+// awaitStatus waits for a leader, and returns its status.
+func (c *cluster) awaitStatus() (status *v1.GetStatusResponse) {
+	c.t.Helper()
+	c.eventually("a leader", func() bool {
+		status = c.status()
+		return status != nil
+	})
+	return status
+}
+
 // output runs the CLI of a build as the administrator. The command must succeed.
 func (c *cluster) output(build, command string) string {
 	c.t.Helper()
@@ -123,7 +135,8 @@ func (c *cluster) output(build, command string) string {
 	return string(out)
 }
 
-// awaitHealthyButForStore waits until the doctor objects only to the backup store, which shares the nodes' file system.
+// awaitHealthyButForStore waits until the doctor objects only to the backup store, which shares the nodes' file system,
+// and to the speed of the disk.
 func (c *cluster) awaitHealthyButForStore() {
 	c.t.Helper()
 	var report string
@@ -133,7 +146,8 @@ func (c *cluster) awaitHealthyButForStore() {
 		report, _ = c.run(c.AdminToken, "cluster", "doctor")
 		findings := finding.FindAllString(report, -1)
 		return len(findings) > 0 && !slices.ContainsFunc(findings, func(f string) bool {
-			return !strings.HasPrefix(f, "note") && !strings.Contains(f, "is on the same file system")
+			return !strings.HasPrefix(f, "note") && !strings.Contains(f, "is on the same file system") &&
+				!strings.Contains(f, "for a typical write")
 		})
 	})
 }
