@@ -42,7 +42,7 @@ run: ## Build bin/holdfast-lite, which has no cloud drivers, and start a node on
 .PHONY: lite-build lite-packages
 lite-build: console-build
 	@mkdir -p bin
-	GOGC=400 go -C server build -tags $(TAGS),nocloud -ldflags "-s -w -X main.version=$(VERSION)+lite" -o $(ROOT)/bin/holdfast-lite ./cmd/holdfast
+	GOGC=400 go -C server build -tags $(TAGS),lite -ldflags "-s -w -X main.version=$(VERSION)+lite" -o $(ROOT)/bin/holdfast-lite ./cmd/holdfast
 
 # These do not embed the console, so they can compile while npm installs it.
 lite-packages:

@@ -1,4 +1,4 @@
-// Package cloud has the drivers for S3, Google Cloud Storage, Azure Blob Storage and AWS KMS. The build tag nocloud
+// Package cloud has the drivers for S3, Google Cloud Storage, Azure Blob Storage and AWS KMS. The build tag lite
 // leaves them out, together with a third of the server's packages. `make run` uses it.
 package cloud
 
