@@ -1,7 +1,11 @@
-"""Shared fixtures. Servers run $HOLDFAST_BIN, or else the repository's bin/holdfast."""
+"""Shared fixtures. Servers run $HOLDFAST_BIN, or else the repository's bin/holdfast.
+
+Every test runs in a `Simulation`, unless it has the mark `realtime`, which also moves it to `make e2e`.
+"""
 
 import asyncio
 import contextlib
+import inspect
 import os
 import signal
 import subprocess
@@ -10,15 +14,50 @@ import threading
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from holdfast import AsyncClient, Client, HoldfastError, Reason
-from holdfast._transport.adaptive_timeout import AdaptiveTimeout
 from holdfast.testing import Server
+from network import Network
 from nodes import FakeNode, TransportHarness
+from simulation import HANG_LIMIT, Simulation
 
 os.environ.setdefault("HOLDFAST_BIN", str(Path(__file__).resolve().parents[2] / "bin" / "holdfast"))
+
+TTL = 600.0  # seconds; a server counts them in real time, so a stalled machine must not outlast them
+
+_simulation: Simulation | None = None  # of the current test
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    for item in items:
+        if item.get_closest_marker("realtime"):
+            item.add_marker("e2e")
+
+
+@pytest.fixture(autouse=True)
+def _simulate(request: pytest.FixtureRequest) -> None:
+    if not request.node.get_closest_marker("realtime"):
+        request.getfixturevalue("simulation")
+
+
+@pytest.fixture
+def network(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Network:
+    has_server = "server" in request.fixturenames
+    return Network(monkeypatch, request.getfixturevalue("server").url if has_server else "")
+
+
+@pytest.fixture
+def simulation(request: pytest.FixtureRequest, network: Network) -> Iterator[Simulation]:
+    global _simulation
+    with Simulation() as _simulation:
+        if "server" in request.fixturenames:
+            _simulation.server_is_busy = network.awaits_response
+        yield _simulation
+    _simulation = None
 
 
 @pytest.fixture(scope="session")
@@ -33,29 +72,23 @@ def cluster() -> Iterator[Server]:
         yield running
 
 
-@pytest.fixture
-def always_direct(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a lone caller send its own batches, however slow this machine is."""
-    monkeypatch.setattr("holdfast._session.direct.MAX_DIRECT_WAIT", 600 * 10**9)
-    monkeypatch.setattr("holdfast._transport.transport.ROUTE_LIFETIME", 600 * 10**9)
-    monkeypatch.setattr(AdaptiveTimeout, "record_response", lambda *_: None)
+def connect(*endpoints: Any, **options: Any) -> Client:
+    return Client(*endpoints, **_patient() | options)
+
+
+def connect_async(*endpoints: Any, **options: Any) -> AsyncClient:
+    return AsyncClient(*endpoints, **_patient() | options)
+
+
+def _patient() -> dict[str, float]:
+    """Return the client options with which real time only detects a hang."""
+    return {"ttl": TTL} if _simulation else {"ttl": TTL, "call_timeout": HANG_LIMIT}
 
 
 @pytest.fixture
-def unhurried_cache(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep the time limits of cached locks from ending a test, however slow this machine is."""
-    monkeypatch.setattr("holdfast._session.cache.REUSE_PERIOD", 600 * 10**9)
-    monkeypatch.setattr("holdfast._session.cache.MAX_BARGING", 0)
-    monkeypatch.setattr("holdfast._api.cached.MAX_LOCAL_WAIT", 600)
-    monkeypatch.setattr("holdfast._api.recall.RECALL_TIMEOUT", 600)
-
-
-@pytest.fixture
-def caching(url: str, unhurried_cache: None) -> Iterator[Client]:
-    """A client whose cached grants last until something retires them."""
-    c = listening(Client(url, ttl=1200))
-    yield c
-    c.close(release=True)
+def caching(client: Client) -> Client:
+    """A client that is ready for recalls."""
+    return listening(client)
 
 
 @pytest.fixture
@@ -65,7 +98,7 @@ def url(server: Server) -> str:
 
 @pytest.fixture
 def client(url: str) -> Iterator[Client]:
-    c = Client(url)
+    c = connect(url)
     yield c
     c.close(release=True)
 
@@ -81,12 +114,27 @@ def name() -> str:
     return f"test/{_count}"
 
 
-def eventually(condition: Callable[[], object], timeout: float = 20.0) -> None:
-    """Poll until a condition is true, and fail after `timeout` seconds."""
-    deadline = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < deadline, "timed out waiting for the condition"
-        time.sleep(0.005)
+def eventually(condition: Callable[[], object]) -> None:
+    """Poll until a condition is true."""
+    for _ in _attempts():
+        if condition():
+            return
+
+
+async def until(condition: Callable[[], object]) -> None:
+    """Like `eventually`, but the event loop keeps running, and the condition may be awaitable."""
+    for _ in _attempts():
+        if await value if inspect.isawaitable(value := condition()) else value:
+            return
+        await asyncio.sleep(0)
+
+
+def _attempts() -> Iterator[None]:
+    deadline = time.perf_counter() + HANG_LIMIT
+    while time.perf_counter() < deadline:
+        yield
+        _simulation.pause() if _simulation else time.sleep(0.005)
+    raise AssertionError("timed out waiting for the condition")
 
 
 @contextlib.contextmanager
@@ -113,7 +161,7 @@ def in_child(f: Callable[[], object]) -> str:
     read, write = os.pipe()
     pid = os.fork()
     if pid == 0:
-        signal.alarm(30)  # Kill the child if it hangs.
+        signal.alarm(int(HANG_LIMIT))  # Kill the child if it hangs.
         try:
             f()
             output = "ok"
@@ -139,7 +187,7 @@ def open_sockets() -> int:
 
 @pytest.fixture
 def other(url: str) -> Iterator[Client]:
-    c = Client(url)
+    c = connect(url)
     yield c
     c.close(release=True)
 
@@ -157,7 +205,7 @@ def in_thread(f):
     thread.start()
 
     def result():
-        thread.join(30)
+        thread.join(HANG_LIMIT)
         assert not thread.is_alive()
         if isinstance(results[0], BaseException):
             raise results[0]
@@ -184,19 +232,13 @@ def waiters(client: Client, name: str) -> int:
 
 
 @pytest.fixture
-async def env() -> AsyncIterator[TransportHarness]:
+async def env(network: Network) -> AsyncIterator[TransportHarness]:
     """A transport whose endpoints are two fake nodes."""
-    nodes = [FakeNode(), FakeNode()]
-    harness = TransportHarness(nodes, [await node.start() for node in nodes])
+    harness = TransportHarness([FakeNode(network), FakeNode(network)])
     yield harness
     harness.transport.close()
-    for node in nodes:
-        await node.stop()
-    await asyncio.sleep(0)
 
 
 @pytest.fixture
-async def node() -> AsyncIterator[tuple[FakeNode, str]]:
-    result = FakeNode()
-    yield result, await result.start()
-    await result.stop()
+async def node(network: Network) -> FakeNode:
+    return FakeNode(network)

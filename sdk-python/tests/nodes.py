@@ -14,6 +14,7 @@ from holdfast._protoconv import duration_to_proto
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.transport import Transport
+from network import Network
 
 Handler = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
 
@@ -21,22 +22,17 @@ Handler = Callable[[bytes], Awaitable[tuple[int, str, bytes]]]
 class FakeNode:
     """A minimal HTTP/1.1 server that passes every request body to `handler`."""
 
-    def __init__(self) -> None:
+    def __init__(self, network: Network | None, host: str = "127.0.0.1", port: int | None = None) -> None:
+        """Without a network, pass `serve` to a real listener."""
+        self.url = network.listen(self.serve, host, port) if network else ""
         self.handler: Handler = ok()
         self.calls = 0
         self.last_header = b""
         self.received = asyncio.Event()
         self.connections = 0
-        # The loop keeps only weak references.
-        self._serving: set[asyncio.Task[None] | None] = set()
 
-    async def start(self, host: str = "127.0.0.1", port: int | None = 0) -> str:
-        self._server = await asyncio.start_server(self._serve, host, port)
-        return f"http://{host}:{self._server.sockets[0].getsockname()[1]}"
-
-    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.connections += 1
-        self._serving.add(asyncio.current_task())
         try:
             while True:
                 header = self.last_header = await reader.readuntil(b"\r\n\r\n")
@@ -58,9 +54,6 @@ class FakeNode:
             pass
         finally:
             writer.close()
-
-    async def stop(self) -> None:
-        self._server.close()
 
 
 def ok(*, epoch: int = 1, leader: str = "", cluster: str = "c") -> Handler:
@@ -120,10 +113,10 @@ READ = CallPolicy()
 class TransportHarness:
     """A transport on a virtual clock, and the fake nodes that it calls."""
 
-    def __init__(self, nodes: list[FakeNode], urls: list[str]) -> None:
-        self.nodes, self.urls = nodes, urls
+    def __init__(self, nodes: list[FakeNode], urls: list[str] | None = None) -> None:
+        self.nodes, self.urls = nodes, urls or [node.url for node in nodes]
         self.now = 10**12
-        self.transport = self.new_transport(urls)
+        self.transport = self.new_transport(self.urls)
 
     def new_transport(self, urls: list[str]) -> Transport:
         return Transport(

@@ -6,8 +6,12 @@ the order in which they began to wait. If there is none, the simulation is idle,
 to the earliest timeout. A run therefore has the same result on any machine.
 
 A thread may wait through the SDK, asyncio, `time.sleep`, `Thread.join` or a `threading.Condition`,
-on which `Event`, `Queue` and `Future` are built. Any other wait stops all threads. That includes a
-contended `threading.Lock` and the idle threads of a `ThreadPoolExecutor`.
+on which `Event`, `Queue` and `Future` are built. Any other wait stops all threads, such as one for a
+contended `threading.Lock`.
+
+A real server may answer while all threads wait, so `server_is_busy` changes how time passes. The
+server's answers take no virtual time, and apart from `advance`, the clock moves only for the short
+timers of polling loops and backoffs. No timeout therefore depends on the server's speed.
 """
 
 import _thread
@@ -15,6 +19,7 @@ import asyncio
 import contextlib
 import functools
 import math
+import queue
 import random
 import select
 import selectors
@@ -32,9 +37,11 @@ import circuitbreaker
 from holdfast._api import abandoned
 from holdfast._runtime import clock, threads
 
-HANG_LIMIT = 120.0  # seconds of real time for which a real server may be silent
+HANG_LIMIT = 120.0  # seconds of real time for which the main thread may wait
+SHORT_TIMER_US = 200_000
+POLL_US = 5_000  # of real time, between checks of a real server
 MAX_DURATION = 24 * 3600.0  # seconds of virtual time, because periodic timers hide a deadlock
-MAX_CANCELLATIONS = 100  # of the tasks of a discarded event loop
+MAX_CLEANUP_ITERATIONS = 1000  # of a discarded event loop
 MONOTONIC_ORIGIN = 1000.0
 WALL_ORIGIN = 946684800  # 2000-01-01T00:00:00Z
 
@@ -55,6 +62,7 @@ class _Wait:
     fd: int | None = None
     deadline_us: float = math.inf
     turn: _thread.LockType = field(default_factory=_thread.allocate_lock)  # released to resume
+    began: float = field(default_factory=time.perf_counter)  # in real time
     error: BaseException | None = None
 
     def __post_init__(self) -> None:
@@ -91,14 +99,14 @@ class Simulation:
     def __init__(self) -> None:
         self.now_us = 0
         self._suspended_us = 0
-        self._horizon_us: float = _to_us(MAX_DURATION)  # The clock does not jump beyond it.
-        self.has_server = False
+        # With a real server, it reports whether that owes a response.
+        self.server_is_busy: Callable[[], bool] | None = None
         self._local = threading.local()
         self._waits: list[_Wait] = []
         self._ready: deque[_Wait] = deque()
         self._main: _Wait | None = None  # the latest wait of the thread that has entered
         self._main_ident = threading.get_ident()
-        self._settling = False  # whether the main thread waits for idleness
+        self._settling: _Wait | None = None  # the wait for idleness, if there is one
         self._threads: set[threading.Thread] = set()
         self._exiting: list[threading.Thread] = []
         self._conditions: dict[_Waiter, threading.Condition] = {}
@@ -120,7 +128,7 @@ class Simulation:
         del self._local.simulated
         random.seed()
 
-    # Controls, for the main thread.
+    # Controls, for one thread at a time.
 
     @property
     def now(self) -> float:
@@ -129,19 +137,18 @@ class Simulation:
 
     def settle(self) -> None:
         """Let the other threads run until all of them wait. The clock does not move."""
-        self._settling = True
-        try:
-            self.block()
-        finally:
-            self._settling = False
+        self._settling = _Wait()
+        self._block(self._settling)
 
     def advance(self, seconds: float, until: Callable[[], object] = lambda: False) -> None:
         """Fire timers in order. Stops early after the first instant at which `until` is true."""
         end_us = self.now_us + _to_us(seconds)
-        self._horizon_us += end_us - self.now_us
         self.settle()
         while self.now_us < end_us and not until():
-            self.now_us = int(min(end_us, self._next_deadline_us()))
+            if self.server_is_busy is not None and self.server_is_busy():
+                self.block(lambda: not self.server_is_busy())
+            elif not self._poll(0):  # The response may have arrived just now.
+                self.now_us = int(min(end_us, self._next_deadline_us()))
             self.settle()
 
     def suspend(self, seconds: float) -> None:
@@ -153,18 +160,13 @@ class Simulation:
         for watch in [w for w in self._watches if w.target() is handle]:
             watch.callback(watch)
 
-    def expect_server(self, slack: float) -> None:
-        """Stop the clock, because a real server may answer while all threads wait.
-
-        Apart from `advance`, it moves by at most `slack` seconds in all.
-        """
-        self.has_server, self._horizon_us = True, self.now_us + _to_us(slack)
-
-    def await_server(self, real_seconds: float) -> None:
-        """Settle, and then wait in real time for any input from the server."""
-        self.settle()
-        self._poll(real_seconds)
-        self.settle()
+    def pause(self) -> None:
+        """Wait between two checks of a condition. With a real server, it sets no timer."""
+        if self.server_is_busy is None:
+            self.block(timeout=POLL_US / 1e6)
+        else:
+            end = time.perf_counter() + POLL_US / 1e6
+            self.block(lambda: time.perf_counter() >= end)
 
     # The scheduler. It runs on the thread that is about to wait or end.
 
@@ -175,7 +177,9 @@ class Simulation:
         fd: int | None = None,
     ) -> None:
         """Wait until `done` returns true, `fd` is readable or `timeout` seconds have passed."""
-        wait = _Wait(done, fd, math.inf if timeout is None else self.now_us + _to_us(timeout))
+        self._block(_Wait(done, fd, math.inf if timeout is None else self.now_us + _to_us(timeout)))
+
+    def _block(self, wait: _Wait) -> None:
         is_main = threading.get_ident() == self._main_ident
         if is_main:
             self._main = wait
@@ -198,7 +202,9 @@ class Simulation:
         while not self._ready:
             readable = self._poll(0)
             ended = [w for w in self._waits if self._has_ended(w, readable)]
-            if not ended and (self._settling or not self._pass_time(main)):
+            if not ended and self._settling in self._waits:
+                ended = [self._settling]
+            elif not ended and not self._pass_time(main):
                 ended = [main]
             self._ready.extend(ended)
             resumed = set(ended)
@@ -212,10 +218,18 @@ class Simulation:
 
     def _pass_time(self, main: _Wait) -> bool:
         """Wait for a timeout or the server. Returns False if the main thread hangs."""
-        if (deadline_us := self._next_deadline_us()) <= self._horizon_us:
-            self.now_us = int(deadline_us)
-        elif not (self.has_server and self._poll(HANG_LIMIT)):
+        deadline_us = self._next_deadline_us()
+        stuck = self.server_is_busy is None and deadline_us > _to_us(MAX_DURATION)
+        if stuck or time.perf_counter() > main.began + HANG_LIMIT:
             main.error = Hang(f"all {len(self._waits)} threads wait, after {self.now} s")
+        elif self.server_is_busy is None:
+            self.now_us = int(deadline_us)
+        elif self.server_is_busy() or deadline_us - self.now_us > SHORT_TIMER_US:
+            self._poll(POLL_US / 1e6)
+        else:  # A polling loop may await a stream's message, so the clock must not outrun real time.
+            step_us = int(min(deadline_us - self.now_us, POLL_US))
+            if not self._poll(step_us / 1e6):
+                self.now_us += step_us
         return main.error is None
 
     def _next_deadline_us(self) -> float:
@@ -251,6 +265,7 @@ class Simulation:
         yield threads, "wait_readable", self._wait_readable
         yield abandoned, "on_collect", watch
         yield circuitbreaker, "monotonic", monotonic
+        yield queue, "SimpleQueue", queue.Queue  # for the idle threads of an executor
         # The process may have other threads, for which the standard library must stay as it is.
         for target, name, replacement in (
             (time, "monotonic", monotonic),
@@ -316,15 +331,14 @@ class Simulation:
     def _wait_for_condition(
         self, condition: threading.Condition, timeout: float | None = None
     ) -> bool:
-        """Requires that the caller has acquired the condition's lock only once."""
         waiter = _Waiter(self)
         self._conditions[waiter] = condition
-        condition.release()
+        state = condition._release_save()
         try:
             return waiter.wait(timeout)
         finally:
             self._conditions.pop(waiter, None)
-            condition.acquire()
+            condition._acquire_restore(state)
 
     def _notify(self, condition: threading.Condition, n: int = 1) -> None:
         for waiter in [w for w, c in self._conditions.items() if c is condition][:n]:
@@ -340,12 +354,14 @@ class Simulation:
             self.block(timeout=timeout, fd=selector.fileno())
         except _Discarded:
             # Unfinished tasks would otherwise run their cleanup at some later garbage collection.
-            self._local.cancellations = getattr(self._local, "cancellations", 0) + 1
-            tasks = asyncio.all_tasks()
-            if self._local.cancellations > MAX_CANCELLATIONS or not (tasks or timeout == 0):
+            self._local.iterations = getattr(self._local, "iterations", 0) + 1
+            if self._local.iterations > MAX_CLEANUP_ITERATIONS:
                 raise
-            for task in tasks:
-                task.cancel()
+            if timeout != 0:
+                if not (tasks := asyncio.all_tasks()):
+                    raise
+                for task in tasks:
+                    task.cancel()
         return _select(selector, 0)
 
 

@@ -2,74 +2,87 @@
 
 import asyncio
 import gc
-import time
 
 import pytest
 
-from conftest import eventually, in_thread
-from holdfast import AsyncClient, Client
+from conftest import connect, connect_async, eventually, in_thread
+from holdfast import Client
+from simulation import Simulation
 
-TTL = 2.0
+TTL = 120.0
 
 
-def test_only_unreachable_handles_are_released(
-    url: str, other: Client, name: str, caplog: pytest.LogCaptureFixture
+def test_lock_stays_for_the_ttl_and_the_lock_delay(
+    simulation: Simulation, url: str, other: Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    with Client(url, ttl=TTL) as client:
-        signal = client.lock(f"{name}/signal").acquire().lost
-        client.lock(f"{name}/callback").acquire().on_lost(lambda _: None)
-        rlock, election = client.rlock(f"{name}/rlock"), client.election(f"{name}/election")
-        rlock.acquire()
-        election.campaign()
-        started = time.monotonic()
-        client.lock(f"{name}/dropped").acquire(lock_delay=0.5)
-        gc.collect()
-        other.lock(f"{name}/dropped").acquire(wait=20).release()
-        assert time.monotonic() - started >= TTL + 0.5
-        held = {lock.name.rpartition("/")[2] for lock in other.list_locks(name) if lock.name != name}
-        assert held == {"signal", "callback", "rlock", "election"}
-        assert not signal
-        client.close(release=True)
+    with connect(url, ttl=TTL) as client:
+        simulation.collect(client.lock(name).acquire(lock_delay=0.5))
+        simulation.advance(TTL + 0.499)
+        assert other.get_lock(name).holders
+        simulation.advance(0.001)
+        other.lock(name).acquire(wait=120).release()
     (warning,) = [r.getMessage() for r in caplog.records if "garbage collected" in r.getMessage()]
-    assert f"{name}/dropped, acquired at {__file__}:" in warning
+    assert f"{name}, acquired at {__file__}:" in warning
 
 
-async def test_result_of_a_forgotten_task_is_released(
-    url: str, name: str, caplog: pytest.LogCaptureFixture
+async def test_warning_names_the_line_that_created_the_task(
+    simulation: Simulation, url: str, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async with AsyncClient(url, ttl=TTL) as client:
-        await asyncio.wait([asyncio.create_task(client.lock(name).acquire())])
-        await asyncio.sleep(0)  # The loop drops its last reference to the task.
-        gc.collect()
-        async with client.lock(name, wait=20):
-            pass
+    async with connect_async(url) as client:
+        simulation.collect(await asyncio.create_task(client.lock(name).acquire()))
+        simulation.advance(1)
     assert f"{name}, acquired at {__file__}:" in caplog.text
 
 
-def test_reentrant_lock_of_an_ended_thread_is_released(url: str, name: str) -> None:
-    with Client(url, ttl=TTL) as client:
-        lock = client.rlock(name)
-        assert in_thread(lambda: lock.acquire().held)()
-        gc.collect()
-        assert lock.acquire(timeout=20)
-        lock.release()
-
-
-def test_close_neither_awaits_nor_releases_it(url: str, other: Client, name: str) -> None:
-    client = Client(url, ttl=600)
-    client.lock(name).acquire()
-    started = time.monotonic()
-    client.close(30)
-    assert time.monotonic() - started < 30
+def test_close_neither_awaits_nor_releases_it(
+    simulation: Simulation, client: Client, other: Client, name: str
+) -> None:
+    simulation.collect(client.lock(name).acquire())
+    client.close(float("inf"))
     assert other.get_lock(name).holders
 
 
-def test_collected_client_keeps_its_locks_for_one_ttl(url: str, other: Client, name: str) -> None:
-    client, started = Client(url, ttl=TTL), time.monotonic()
-    session_id = client.lock(name).acquire().session_id
-    with pytest.warns(ResourceWarning, match="unclosed client"):
-        del client
+@pytest.mark.realtime
+def test_only_unreachable_handles_are_collected(client: Client, url: str, name: str) -> None:
+    signal = client.lock(f"{name}/signal").acquire().lost
+    client.lock(f"{name}/callback").acquire().on_lost(lambda _: None)
+    rlock, election = client.rlock(f"{name}/rlock"), client.election(f"{name}/election")
+    rlock.acquire()
+    election.campaign()
+    client.lock(f"{name}/dropped").acquire()
+    of_ended_thread = client.rlock(f"{name}/thread")
+    assert in_thread(lambda: of_ended_thread.acquire().held)()
+    async_client = connect_async(url)
+
+    async def forget_a_task() -> None:
+        await asyncio.wait([asyncio.create_task(async_client.lock(f"{name}/task").acquire())])
+
+    def kept() -> set[str]:
         gc.collect()
-    with other.lock(name, wait=20):
-        assert time.monotonic() - started >= TTL
+        sessions = *client._core.sessions, *async_client._core.sessions
+        states = [state for session in sessions for state in session.handles()]
+        return {state.hold.name.rpartition("/")[2] for state in states if not state.abandoned}
+
+    asyncio.run(forget_a_task())
+    eventually(lambda: kept().isdisjoint({"dropped", "thread", "task"}))
+    assert kept() == {"signal", "callback", "rlock", "election"}
+    assert not signal
+    asyncio.run(async_client.close(release=True))
+
+
+@pytest.mark.e2e
+def test_collected_client_keeps_its_locks_for_one_ttl(
+    simulation: Simulation, url: str, other: Client, name: str
+) -> None:
+    client = connect(url, ttl=TTL)
+    handle = client.lock(name).acquire()
+    session_id = handle.session_id
+    simulation.collect(handle)
+    with pytest.warns(ResourceWarning, match="unclosed client"):
+        del client, handle
+        gc.collect()
+    simulation.advance(TTL - 0.1)
+    assert other.get_lock(name).holders
+    simulation.advance(0.1)
+    other.lock(name).acquire(wait=120).release()
     eventually(lambda: session_id not in {session.id for session in other.list_sessions()})

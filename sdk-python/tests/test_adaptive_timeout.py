@@ -18,27 +18,24 @@ async def test_timeout_grows_after_timeouts_and_recovers(env: TransportHarness) 
     """HF-11.7: retries must not add to the load of a slow server."""
     env.nodes[0].handler = env.nodes[1].handler = hang
     loop = asyncio.get_running_loop()
-    for min_elapsed in (0.05, 0.1, 0.2, 0.2):
+    for elapsed in (0.05, 0.1, 0.2, 0.2):
         started = loop.time()
         with pytest.raises(holdfast.UnavailableError):
             await env.get(CallPolicy(bypass_breaker=True, timeout=0.05))
-        assert loop.time() - started >= min_elapsed
+        assert loop.time() - started == pytest.approx(elapsed)
     assert env.transport._timeout.scale == 4
     started = loop.time()
     with pytest.raises(holdfast.UnavailableError):
         await env.get(CallPolicy(bypass_breaker=True, timeout=0.05, max_timeout=0.06))
-    assert loop.time() - started >= 0.06
+    assert loop.time() - started == pytest.approx(0.06)
     env.nodes[0].handler = env.nodes[1].handler = ok()
     for scale in (2, 1, 1):
         await env.get(CallPolicy(bypass_breaker=True, timeout=30, max_timeout=120))
         assert env.transport._timeout.scale == scale
 
 
-async def test_stream_open_timeout_is_scaled(
-    env: TransportHarness, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(transport_module, "STREAM_OPEN_TIMEOUT", 0.05)
-    env.transport._timeout.scale = 4
+async def test_stream_open_timeout_is_scaled(env: TransportHarness) -> None:
+    env.transport._timeout.scale = 2
 
     async def silent(stubs: endpoint.Stubs) -> AsyncIterator[lock_pb.GetLockResponse]:
         await asyncio.sleep(60)
@@ -48,7 +45,7 @@ async def test_stream_open_timeout_is_scaled(
     started = loop.time()
     with pytest.raises(holdfast.UnavailableError):
         await anext(env.transport.stream(silent))
-    assert loop.time() - started >= 0.2
+    assert loop.time() - started == 2 * transport_module.STREAM_OPEN_TIMEOUT
 
 
 def test_read_timeout_leaves_time_for_second_endpoint() -> None:

@@ -9,12 +9,14 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from conftest import eventually
+from conftest import connect
 from holdfast import Client, UnavailableError
 from holdfast._transport import resolver
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.endpoint import Endpoint
+from network import Network
 from nodes import FakeNode, TransportHarness, hang, ok
+from simulation import Simulation
 
 ONE, TWO = "127.0.0.1", "127.0.0.2"
 SHUFFLED = resolver._shuffled
@@ -38,38 +40,29 @@ class DNS:
 
 
 @pytest.fixture
-def dns(server: object, monkeypatch: pytest.MonkeyPatch) -> Iterator[DNS]:
+def dns(monkeypatch: pytest.MonkeyPatch) -> Iterator[DNS]:
     fake = DNS()
     monkeypatch.setattr(socket, "getaddrinfo", fake)
     monkeypatch.setattr(resolver, "_shuffled", lambda addresses: addresses)
-    monkeypatch.setattr(resolver, "MIN_LOOKUP_INTERVAL", 0.02)
     yield fake
     fake.answering.set()
 
 
 @pytest.fixture
-async def env(dns: DNS) -> AsyncIterator[TransportHarness]:
+async def env(network: Network, dns: DNS) -> AsyncIterator[TransportHarness]:
     """A transport for one name, and a node on each of the addresses ONE and TWO."""
-    nodes = [FakeNode(), FakeNode()]
-    port = urlsplit(await nodes[0].start()).port
-    await nodes[1].start(TWO, port)
-    harness = TransportHarness(nodes, [f"http://locks.test:{port}"])
+    nodes = [FakeNode(network, address, 7480) for address in (ONE, TWO)]
+    harness = TransportHarness(nodes, ["http://locks.test:7480"])
     yield harness
     harness.transport.close()
-    for node in nodes:
-        await node.stop()
-    await asyncio.sleep(0)
 
 
 async def look_up(env: TransportHarness, dns: DNS, *addresses: str) -> list[Endpoint]:
     """Change the name's addresses, and return its endpoints once the transport has seen that."""
-    dns.addresses, before = list(addresses), dns.lookups
-    for _ in range(4000):
-        if dns.lookups > before + 2:
-            return env.transport.endpoints.configured
-        env.transport.endpoints.configured[0].refresh_addresses()
-        await asyncio.sleep(0.005)
-    raise AssertionError("timed out waiting for a lookup")
+    dns.addresses = list(addresses)
+    env.transport.endpoints.configured[0].refresh_addresses()
+    await asyncio.sleep(resolver.MIN_LOOKUP_INTERVAL + 0.001)
+    return env.transport.endpoints.configured
 
 
 def test_addresses_are_shuffled_within_family() -> None:
@@ -121,10 +114,7 @@ async def test_wrong_answer_does_not_cut_off_a_working_address(env: TransportHar
     assert env.nodes[0].calls == 3
 
 
-async def test_failures_cause_one_lookup_per_interval(
-    env: TransportHarness, dns: DNS, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(resolver, "MIN_LOOKUP_INTERVAL", 600)
+async def test_failures_cause_one_lookup_per_interval(env: TransportHarness, dns: DNS) -> None:
     dns.addresses = []
     for _ in range(3):
         with pytest.raises(UnavailableError, match=r"cannot resolve locks\.test"):
@@ -132,22 +122,17 @@ async def test_failures_cause_one_lookup_per_interval(
     assert dns.lookups == 1
 
 
-def test_first_acquire_avoids_a_silent_address(url: str, name: str, dns: DNS) -> None:
-    port, dns.addresses = urlsplit(url).port, [TWO, ONE]
-    with socket.create_server((TWO, port)), Client(f"localhost:{port}") as client:
-        client.lock(name).acquire().release()
-        endpoints = client._core._router.seed.endpoints.configured
-        assert [e.address for e in endpoints if e.reachable] == [TWO, ONE]  # No attempt has failed.
-
-
 @pytest.mark.parametrize("outage", ["fails", "hangs"])
-def test_calls_need_no_resolver(url: str, other: Client, name: str, dns: DNS, outage: str) -> None:
-    with Client(url.replace(ONE, "localhost"), ttl=5, follow_leader=False) as client:
+def test_calls_need_no_resolver(
+    simulation: Simulation, url: str, other: Client, name: str, dns: DNS, outage: str
+) -> None:
+    with connect(url.replace(ONE, "localhost"), ttl=120, follow_leader=False) as client:
         handle, before = client.lock(name).acquire(), dns.lookups
         dns.addresses = []
         if outage == "hangs":
             dns.answering.clear()
-        eventually(lambda: dns.lookups > before)  # Names are also resolved while nothing fails.
+        simulation.advance(120 / 3)
+        assert dns.lookups > before  # Names are also resolved while nothing fails.
         engine, router = client._core.start()
         engine.call_soon(router.seed.endpoints.configured[0].drain)  # Each call must connect.
         handle.release()

@@ -2,18 +2,17 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator
 
 import pytest
 
 from conftest import fails_with
 from holdfast import AsyncClient, Reason, UnavailableError
-from holdfast._api import admin
 from holdfast._gen.holdfast.v1 import admin_pb, errors_pb
 from holdfast._runtime.engine import AsyncWait
-from holdfast._transport.call import ADMIN
+from holdfast._transport.call import ADMIN, ADMIN_TIMEOUT
 from holdfast._transport.command import Command
 from nodes import FakeNode, drop, reject_with
+from simulation import Simulation
 
 NOT_HOLDER = reject_with(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")
 NO_QUORUM = reject_with(errors_pb.ErrorReason.NO_QUORUM)
@@ -34,29 +33,25 @@ REMOVALS = pytest.mark.parametrize(
 )
 
 
-@contextlib.asynccontextmanager
-async def scripted(first, later) -> AsyncIterator[tuple[AsyncClient, FakeNode]]:
-    node = FakeNode()
+def scripted(node: FakeNode, first, later) -> AsyncClient:
     node.handler = lambda body: (first if first and node.calls == 1 else later)(body)
     refusing = [] if first else ["http://127.0.0.1:9"]
-    async with AsyncClient(*refusing, await node.start()) as client:
-        yield client, node
-    await node.stop()
+    return AsyncClient(*refusing, node.url)
 
 
 @REMOVALS
 @FIRST_ATTEMPTS
 async def test_missing_target_is_success_only_after_an_uncertain_attempt(
-    remove, first, uncertain: bool
+    node: FakeNode, remove, first, uncertain: bool
 ) -> None:
-    async with scripted(first, NOT_HOLDER) as (client, _):
+    async with scripted(node, first, NOT_HOLDER) as client:
         with contextlib.nullcontext() if uncertain else fails_with(Reason.NOT_HOLDER):
             await remove(client)
 
 
 @FIRST_ATTEMPTS
-async def test_uncertain_attempt_is_remembered(first, uncertain: bool) -> None:
-    async with scripted(first, NO_QUORUM) as (client, node):
+async def test_uncertain_attempt_is_remembered(node: FakeNode, first, uncertain: bool) -> None:
+    async with scripted(node, first, NO_QUORUM) as client:
         command = Command(lambda stubs: stubs.admin.thaw(admin_pb.ThawRequest()))
         _, router = client._core.start()
 
@@ -72,13 +67,12 @@ async def test_uncertain_attempt_is_remembered(first, uncertain: bool) -> None:
             )
 
 
-async def test_admin_calls_use_call_timeout_if_longer(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(admin, "ADMIN_TIMEOUT", 0.001)
-    node = FakeNode()
-    not_holder = reject_with(errors_pb.ErrorReason.NOT_HOLDER, code="failed_precondition")
-    unknown = reject_with(errors_pb.ErrorReason.OUTCOME_UNKNOWN)
-    node.handler = lambda body: (unknown if node.calls < 3 else not_holder)(body)
-    async with AsyncClient(await node.start(), call_timeout=20) as client:
-        await client.admin.revoke_grant("7-1")
-    assert node.calls == 3
-    await node.stop()
+@pytest.mark.parametrize(("call_timeout", "expected"), [(1, ADMIN_TIMEOUT), (100, 100)])
+async def test_admin_calls_use_call_timeout_if_longer(
+    simulation: Simulation, node: FakeNode, call_timeout: float, expected: float
+) -> None:
+    node.handler = NO_QUORUM
+    async with AsyncClient(node.url, call_timeout=call_timeout) as client:
+        with pytest.raises(UnavailableError):
+            await client.admin.revoke_grant("7-1")
+        assert simulation.now == expected

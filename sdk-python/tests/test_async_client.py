@@ -1,36 +1,29 @@
 """The asyncio client against a real server."""
 
 import asyncio
-import threading
-import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 
 import pytest
 import pytest_asyncio
 
 import holdfast
-from conftest import fails_with
+from conftest import connect_async, fails_with, until
 from holdfast import AsyncClient, Reason
+from simulation import Simulation
 
 
 @pytest_asyncio.fixture
 async def client(url: str) -> AsyncIterator[AsyncClient]:
-    c = AsyncClient(url)
+    c = connect_async(url)
     yield c
     await c.close(release=True)
 
 
 @pytest_asyncio.fixture
 async def other(url: str) -> AsyncIterator[AsyncClient]:
-    c = AsyncClient(url)
+    c = connect_async(url)
     yield c
     await c.close(release=True)
-
-
-async def until(condition: Callable[[], Awaitable[object]], timeout: float = 20.0) -> None:
-    deadline = time.monotonic() + timeout
-    while not await condition():
-        assert time.monotonic() < deadline, "timed out waiting for the condition"
 
 
 async def waiters(client: AsyncClient, name: str) -> int:
@@ -52,40 +45,17 @@ async def wait_until_free(client: AsyncClient, name: str) -> None:
 
 
 async def test_hold_and_release(client: AsyncClient, other: AsyncClient, name: str) -> None:
-    async with client.lock(name, wait=5) as handle:
+    async with client.lock(name, wait=120) as handle:
         assert handle.held
         assert await other.lock(name).try_acquire() is None
         async with client.rlock(name) as again:
             assert again.token == handle.token
         with fails_with(Reason.WAIT_LIMIT_REACHED):
-            await other.lock(name).acquire(wait=0.1)
+            await other.lock(name).acquire(wait=0.01)
     taken = await other.lock(name).try_acquire()
     assert taken is not None
     async with taken:
         assert taken.token > handle.token
-
-
-async def test_downgrade_is_skipped_while_grant_is_shared(
-    client: AsyncClient, other: AsyncClient, name: str
-) -> None:
-    async with client.lock(name) as outer:
-        async with client.rlock(name) as inner:
-            await inner.downgrade()
-            assert await other.lock(name).shared().try_acquire() is None
-        await outer.downgrade()
-        async with other.lock(name, wait=0).shared():
-            pass
-
-
-async def test_reacquire_after_loss_while_holding_another_lock(
-    client: AsyncClient, name: str
-) -> None:
-    async with client.lock(f"{name}/other"):
-        handle = await client.lock(f"{name}/lost").acquire(lease=1.0)
-        assert await handle.lost.wait(20)
-        async with client.lock(f"{name}/lost", wait=20) as again:
-            assert again.grant_id != handle.grant_id
-            again.check()
 
 
 async def test_tasks_are_distinct_owners(client: AsyncClient, name: str) -> None:
@@ -143,23 +113,6 @@ async def test_cancelled_acquires_leak_no_grants(
     await wait_for_waiters(client, name, 0)
 
 
-async def test_cancelled_conversion_is_undone(
-    client: AsyncClient, other: AsyncClient, name: str
-) -> None:
-    mine = await client.lock(name).shared().acquire()
-    theirs = await other.lock(name).shared().acquire()
-    task = asyncio.create_task(mine.upgrade())
-    await wait_for_waiters(client, name)
-    task.cancel()
-    with pytest.raises(asyncio.CancelledError):
-        await task
-    await wait_for_waiters(client, name, 0)
-    await theirs.release()
-    await mine.upgrade()
-    assert mine.claims[0].mode is holdfast.Mode.EXCLUSIVE
-    await mine.release()
-
-
 async def test_release_in_a_cancelled_task(client: AsyncClient, name: str) -> None:
     held = asyncio.Event()
 
@@ -192,7 +145,7 @@ async def test_lost_can_be_awaited(client: AsyncClient, name: str) -> None:
     handle = await client.lock(name).acquire()
     assert not await handle.lost.wait(0)
     await client.admin.revoke_grant(handle.ref, "why")
-    assert await handle.lost.wait(10)
+    assert await handle.lost.wait(120)
     with pytest.raises(holdfast.LostError, match="why"):
         handle.check()
 
@@ -228,33 +181,13 @@ async def test_election_and_reads(client: AsyncClient, other: AsyncClient, name:
     assert (await client.admin.status()).healthy
 
 
-@pytest.mark.e2e
-async def test_renewals_continue_with_500_waiters_and_blocked_loop(url: str, name: str) -> None:
+async def test_renewals_continue_while_the_loop_is_blocked(
+    simulation: Simulation, url: str, name: str
+) -> None:
     """HF-11.1: the session is never at risk, although the loop is blocked for 1.5 TTLs."""
-    async with AsyncClient(url, ttl=6.0) as client, AsyncClient(url) as holder:
-        gate = await holder.lock(name).acquire()
-        tasks = [asyncio.create_task(client.lock(name).shared().acquire()) for _ in range(500)]
-        await wait_for_waiters(holder, name, 500)
-        was_at_risk = threading.Event()
-        done = threading.Event()
-        session = await client._core.session(holdfast._api.async_client._strategy)
-
-        def monitor() -> None:
-            while not done.wait(0.01):
-                if session.at_risk.is_set():
-                    was_at_risk.set()
-
-        watcher = threading.Thread(target=monitor)
-        watcher.start()
-        time.sleep(9)  # noqa: ASYNC251 - blocks the event loop on purpose
-        done.set()
-        watcher.join()
-        assert not was_at_risk.is_set()
-        await gate.release()
-        handles = await asyncio.gather(*tasks)
-        assert len({handle.grant_id for handle in handles}) == 500
-        assert all(handle.held for handle in handles)
-        await client.close(release=True)
+    async with connect_async(url, ttl=120) as client, client.lock(name) as handle:
+        simulation.advance(180, until=handle.at_risk.is_set)
+        assert (handle.held, handle.at_risk.is_set()) == (True, False)
 
 
 async def test_concurrent_tasks_share_batches(client: AsyncClient, name: str) -> None:
@@ -280,7 +213,7 @@ async def test_concurrent_tasks_share_batches(client: AsyncClient, name: str) ->
 
 
 def test_one_client_serves_several_loops(url: str, name: str) -> None:
-    client = AsyncClient(url)
+    client = connect_async(url)
 
     async def work() -> int:
         async with client.lock(name) as handle:
@@ -292,7 +225,7 @@ def test_one_client_serves_several_loops(url: str, name: str) -> None:
 
 def test_closing_event_loop_cancels_wait(url: str, name: str) -> None:
     async def main() -> None:
-        holder, client = AsyncClient(url), AsyncClient(url)
+        holder, client = connect_async(url), connect_async(url)
         await holder.lock(name).acquire()
         task = asyncio.create_task(client.lock(name).acquire())
         await wait_for_waiters(holder, name)

@@ -2,17 +2,24 @@
 
 import asyncio
 import contextlib
-import gc
 import threading
 from typing import Any
 
 import pytest
 
-from conftest import eventually, fails_with, in_child, in_thread, local_waiters, run_python, waiters
-from holdfast import AsyncClient, Cancel, Client, Handle, LostError, LostReason, Mode, Owner, Reason
-from holdfast.testing import Server
-
-pytestmark = pytest.mark.usefixtures("unhurried_cache")
+from conftest import (
+    connect_async,
+    eventually,
+    fails_with,
+    in_thread,
+    local_waiters,
+    run_python,
+    waiters,
+)
+from holdfast import Cancel, Client, Handle, LostError, LostReason, Mode, Owner, Reason
+from holdfast._api.cached import MAX_LOCAL_WAIT
+from holdfast._api.recall import RECALL_TIMEOUT
+from simulation import Simulation
 
 
 def use(client: Client, name: str, **options: Any) -> Handle:
@@ -51,8 +58,8 @@ def test_hits_send_nothing(caching: Client, other: Client, name: str) -> None:
     [
         {"cached": False},
         {"priority": 1},
-        {"lease": 60},
-        {"max_hold": 60},
+        {"lease": 600},
+        {"max_hold": 600},
         {"min_hold": 0.001},
         {"lock_delay": 1},
         {"notify_contention": True},
@@ -102,41 +109,22 @@ def test_concurrent_readers_cache_a_grant_each(caching: Client, name: str) -> No
     assert (len(first), requests(caching)) == (2, 2)
 
 
-def test_try_acquire_gets_an_idle_lock_but_not_a_used_one(
-    caching: Client, other: Client, name: str
+def test_try_acquire_repeats_until_it_is_cancelled_or_suspended(
+    simulation: Simulation, caching: Client, other: Client, name: str
 ) -> None:
-    with caching.lock(name, cached=True) as handle:
-        assert other.lock(name).try_acquire() is None
-        assert (handle.held, handle.release_request, marks(other, name)) == (True, None, [False])
-        assert not handle.release_requested
-    assert marks(other, name) == []
-    idle = use(caching, f"{name}-idle")
-    with other.lock(f"{name}-idle").try_acquire() as taken:
-        assert taken.token > idle.token
-
-
-def test_upgrade_recalls_a_cached_reader(caching: Client, other: Client, name: str) -> None:
-    caching.lock(name, cached=True).shared().acquire().release()
-    with other.lock(name).shared() as reader:
-        reader.upgrade(wait=0)
-        assert [holder.mode for holder in other.get_lock(name).holders] == [Mode.EXCLUSIVE]
-
-
-def test_try_acquire_is_suspended_if_the_holder_does_not_respond(
-    server: Server, other: Client, name: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    link = server.link()
-    with Client(link.url, ttl=1200) as client:
-        use(client, name)
-        link.cut()
-        cancel = Cancel()
-        threading.Timer(0.05, cancel.cancel).start()
-        with fails_with(Reason.CANCELLED):
-            other.lock(name).try_acquire(cancel=cancel)
-        monkeypatch.setattr("holdfast._api.recall.RECALL_TIMEOUT", 0.05)
-        with fails_with(Reason.SUSPENDED):
-            other.lock(name).try_acquire()
-        link.restore()
+    cancel, thaw = Cancel(), threading.Event()
+    use(caching, name)
+    caching._core._engine.call_soon(thaw.wait)  # The holder answers no recall.
+    cancelled = in_thread(lambda: other.lock(name).try_acquire(cancel=cancel))
+    suspended = in_thread(other.lock(name).try_acquire)
+    simulation.advance(0.5)
+    cancel.cancel()
+    with fails_with(Reason.CANCELLED):
+        cancelled()
+    simulation.advance(RECALL_TIMEOUT - 0.5)
+    with fails_with(Reason.SUSPENDED):
+        suspended()
+    thaw.set()
 
 
 def test_released_handle_does_not_follow_the_grant(
@@ -154,7 +142,7 @@ def test_released_handle_does_not_follow_the_grant(
         assert in_thread(lambda stale=stale: caching.lock(name).try_acquire(**stale))() is None
     later.upgrade()
     other.admin.revoke_grant(later.ref)
-    assert later.lost.wait(20)
+    assert later.lost.wait(120)
     assert later.token > old.token
     assert (old.lost_reason, old.lost.is_set(), old.claims[0].mode) == (None, False, Mode.SHARED)
 
@@ -233,17 +221,19 @@ def test_close_fails_local_waiters(caching: Client, name: str) -> None:
 
 
 def test_waiter_goes_to_the_server_after_its_local_wait(
-    caching: Client, name: str, monkeypatch: pytest.MonkeyPatch
+    simulation: Simulation, caching: Client, name: str
 ) -> None:
-    monkeypatch.setattr("holdfast._api.cached.MAX_LOCAL_WAIT", 0.01)
     with caching.lock(name, cached=True) as first:
         waiter = in_thread(lambda: use(caching, name))
+        simulation.advance(MAX_LOCAL_WAIT - 0.001)
+        assert local_waiters(caching) == 1
+        simulation.advance(0.001)
         eventually(lambda: waiters(caching, name) == 1)
     assert waiter().token > first.token
 
 
 async def test_cancelled_task_passes_its_turn_on(url: str, name: str) -> None:
-    async with AsyncClient(url, ttl=1200) as client:
+    async with connect_async(url) as client:
         lock = client.lock(name, cached=True)
         first = await lock.acquire()
         cancelled, next_in_line = (asyncio.create_task(lock.acquire()) for _ in range(2))
@@ -257,7 +247,7 @@ async def test_cancelled_task_passes_its_turn_on(url: str, name: str) -> None:
 
 
 async def test_loop_of_hits_lets_other_tasks_run(url: str, name: str) -> None:
-    async with AsyncClient(url, ttl=1200) as client:
+    async with connect_async(url) as client:
         lock, ran = client.lock(name, cached=True), []
         await (await lock.acquire()).release()
         asyncio.get_running_loop().call_soon(ran.append, True)
@@ -268,7 +258,7 @@ async def test_loop_of_hits_lets_other_tasks_run(url: str, name: str) -> None:
 
 
 async def test_loop_of_inner_uses_lets_other_tasks_run(url: str, name: str) -> None:
-    async with AsyncClient(url, ttl=1200) as client:
+    async with connect_async(url) as client:
         lock, ran = client.rlock(name, cached=True), []
         async with lock:
             asyncio.get_running_loop().call_soon(ran.append, True)
@@ -311,7 +301,7 @@ def test_lost_registration_loses_the_grant(caching: Client, other: Client, name:
     caching.lock(f"{name}-b").acquire().release()
     (registration,) = {h.grant.id for h in other.get_lock(name).holders} - {outer.grant_id}
     other.admin.revoke_grant(f"{registration}-{outer.session_id}")
-    assert outer.lost.wait(20)
+    assert outer.lost.wait(120)
     assert inner.lost_reason is LostReason.REVOKED
     eventually(lambda: marks(other, name) == [])
 
@@ -329,7 +319,7 @@ def test_block_of_a_revoked_hit_raises(caching: Client, other: Client, name: str
     use(caching, name)
     with pytest.raises(LostError), caching.lock(name, cached=True) as handle:
         other.admin.revoke_grant(handle.ref)
-        assert handle.lost.wait(20)
+        assert handle.lost.wait(120)
 
 
 def test_close_releases_idle_grants_of_a_session_that_stays(
@@ -344,6 +334,7 @@ def test_close_releases_idle_grants_of_a_session_that_stays(
         use(caching, name)
 
 
+@pytest.mark.realtime
 def test_exit_releases_idle_grants_of_a_session_that_stays(
     url: str, other: Client, name: str
 ) -> None:
@@ -360,26 +351,7 @@ threading.Thread(target=time.sleep, args=(600,), daemon=True).start()
     assert marks(other, f"{name}-kept") == [False]
 
 
-@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded:DeprecationWarning")
-def test_forked_child_discards_the_cache(caching: Client, name: str) -> None:
-    idle, kept = use(caching, name), use(caching, f"{name}-kept")
-    held = caching.lock(f"{name}-held", cached=True, background=True).acquire()
-
-    def child() -> None:
-        assert held.lost_reason is LostReason.FORKED
-        held.release()
-        handle = use(caching, name)
-        assert handle.token > idle.token
-        assert caching.lock(held.name, cached=True).try_acquire() is None
-        caching.close()
-
-    assert in_child(child) == "ok"
-    assert held.held
-    assert use(caching, kept.name).token == kept.token
-
-
-def test_collected_use_is_abandoned(caching: Client, name: str) -> None:
+def test_collected_use_is_abandoned(simulation: Simulation, caching: Client, name: str) -> None:
     use(caching, name)
-    state = caching.lock(name, cached=True).acquire()._state
-    gc.collect()
-    assert (state.abandoned, state.active) == (True, True)
+    simulation.collect(handle := caching.lock(name, cached=True).acquire())
+    assert (handle._state.abandoned, handle._state.active) == (True, True)

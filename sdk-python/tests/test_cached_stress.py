@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 
-from conftest import eventually
+from conftest import connect, connect_async, eventually
 from holdfast import AsyncClient, BusyError, Client
+
+pytestmark = pytest.mark.realtime
 
 ROUNDS = 80
 
@@ -91,8 +93,8 @@ async def run_task(client: AsyncClient, name: str, resources: list[Resource], se
 @pytest.mark.parametrize("seed", range(3))
 async def test_uses_exclude_each_other(url: str, other: Client, name: str, seed: int) -> None:
     resources = [Resource() for _ in range(3)]
-    with Client(url) as blocking:
-        async with AsyncClient(url) as client:
+    with connect(url) as blocking:
+        async with connect_async(url) as client:
             async with asyncio.TaskGroup() as group:
                 for i in range(4):
                     args = name, resources

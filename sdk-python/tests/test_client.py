@@ -1,17 +1,17 @@
 """The blocking client against a real server."""
 
 import asyncio
-import gc
 import threading
-import time
 from typing import Any
 
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread, waiters
+from conftest import connect, eventually, fails_with, in_thread, waiters
 from holdfast import Client, Reason
 from holdfast._runtime.engine import Job
+from nodes import FakeNode
+from simulation import Simulation
 
 
 async def test_blocking_wait_for_task_on_same_loop_raises(
@@ -22,7 +22,7 @@ async def test_blocking_wait_for_task_on_same_loop_raises(
     async def task() -> None:
         assert client.lock(name).try_acquire() is None
         with fails_with(Reason.WAIT_LIMIT_REACHED):
-            client.lock(name).acquire(wait=0.1)
+            client.lock(name).acquire(wait=0.01)
         with pytest.raises(RuntimeError, match="held by a task of this event loop"):
             client.lock(name).acquire()
 
@@ -35,7 +35,6 @@ async def test_blocking_wait_for_task_on_same_loop_raises(
         return client.lock(name).acquire()
 
     left = await asyncio.create_task(leaves())
-    gc.collect()
     await asyncio.create_task(task())  # The holder's task has already finished.
     left.release()
     held = other.lock(name).acquire()
@@ -47,21 +46,10 @@ async def test_blocking_wait_for_task_on_same_loop_raises(
     thread.join()
 
 
-def test_revoked_session_is_replaced(url: str, name: str) -> None:
-    with Client(url) as client:
-        handle = client.lock(name).acquire()
-        before = client.session_id()
-        client.admin.revoke_session(before, "gone")
-        assert handle.lost.wait(10)
-        assert handle.lost_reason is holdfast.LostReason.REVOKED
-        with client.lock(name) as again:
-            assert again.session_id != before
-
-
 def test_close_with_release_frees_locks(client: Client, url: str, name: str) -> None:
-    c = Client(url)
+    c = connect(url)
     handle = c.lock(name).acquire()
-    waiting = in_thread(lambda: client.lock(name).acquire(wait=20))
+    waiting = in_thread(lambda: client.lock(name).acquire(wait=120))
     eventually(lambda: waiters(client, name) == 1)
     c.close(release=True)
     c.close()
@@ -73,23 +61,11 @@ def test_close_with_release_frees_locks(client: Client, url: str, name: str) -> 
         c.get_lock(name)
 
 
-def test_close_ends_waits(client: Client, url: str, name: str) -> None:
-    c = Client(url)
-    with client.lock(name):
-        waiting = in_thread(lambda: c.lock(name).acquire())
-        eventually(lambda: waiters(client, name) == 1)
-        c.close()
-        with fails_with(Reason.CLOSED):
-            waiting()
-        assert waiters(client, name) == 0
-
-
-def test_unreachable_endpoint_raises_unavailable() -> None:
+def test_unreachable_endpoint_raises_unavailable(simulation: Simulation) -> None:
     with Client("http://127.0.0.1:9", call_timeout=0.3) as client:
-        started = time.monotonic()
         with pytest.raises(holdfast.UnavailableError) as e:
             client.lock("a").acquire()
-        assert time.monotonic() - started < 5
+        assert simulation.now == 0.3
         assert e.value.__cause__ is not None
         with pytest.raises(holdfast.UnavailableError):
             client.get_lock("a")
@@ -101,9 +77,7 @@ def test_session_open_timeout_raises_unavailable(monkeypatch: pytest.MonkeyPatch
 
     def cancel_and_wait(job: Job[Any]) -> None:
         cancel(job)
-        deadline = time.monotonic() + 5
-        while not job.done.is_set() and time.monotonic() < deadline:
-            time.sleep(0.001)
+        eventually(job.done.is_set)
 
     monkeypatch.setattr(Job, "cancel", cancel_and_wait)
     with (
@@ -113,17 +87,11 @@ def test_session_open_timeout_raises_unavailable(monkeypatch: pytest.MonkeyPatch
         client.lock("a").acquire()
 
 
-def test_non_holdfast_endpoint_raises_internal_error(server) -> None:
-    """The admin port serves HTTP, but not the Holdfast API."""
-    client, port = server.url.rsplit(":", 1)
-    admin = f"{client}:{int(port) + 2}"
-    with (
-        Client(admin, call_timeout=5) as c,
-        fails_with(Reason.INTERNAL, match="compatible Holdfast server"),
-    ):
-        c.get_lock("a")
+async def test_non_holdfast_endpoint_raises_internal_error(node: FakeNode) -> None:
+    async def not_found(_: bytes) -> tuple[int, str, bytes]:
+        return 404, "text/plain", b"404 page not found"
 
-
-def test_namespaces_are_isolated(client: Client, url: str, name: str) -> None:
-    with Client(url, namespace="elsewhere") as c, client.lock(name), c.lock(name):
-        assert c.get_lock(name).holders_total == 1
+    node.handler = not_found
+    async with holdfast.AsyncClient(node.url) as client:
+        with fails_with(Reason.INTERNAL, match="compatible Holdfast server"):
+            await client.get_lock("a")

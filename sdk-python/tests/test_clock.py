@@ -1,10 +1,13 @@
 """The clocks for local deadlines."""
 
+import pytest
+
 from holdfast._runtime.clock import SUSPEND_JUMP, SuspendDetectingClock, boottime_ns
 
 S = 10**9
 
 
+@pytest.mark.realtime
 def test_system_clock_is_monotonic() -> None:
     assert 0 < boottime_ns() <= boottime_ns()
 

@@ -6,13 +6,13 @@ import signal
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread, waiters
-from holdfast import AsyncClient, Client, LostReason, Owner, Reason
+from conftest import connect, connect_async, eventually, fails_with, in_thread, waiters
+from holdfast import Client, LostReason, Owner, Reason
 
 
 def test_close_waits_for_work_and_refuses_new_work(url: str, other: Client, name: str) -> None:
-    client, owner = Client(url), Owner()
-    job = client.lock(f"{name}/job").acquire(owner=owner, lease=60)
+    client, owner = connect(url), Owner()
+    job = client.lock(f"{name}/job").acquire(owner=owner, lease=600)
     blocker = other.lock(f"{name}/busy").acquire()
     events = client.watch(name)
     next(events)
@@ -25,7 +25,7 @@ def test_close_waits_for_work_and_refuses_new_work(url: str, other: Client, name
     nested = in_thread(lambda: busy.acquire(parent=job))
     eventually(lambda: waiters(other, blocker.name) == 3)
 
-    closed = in_thread(lambda: client.close(60))
+    closed = in_thread(lambda: client.close(600))
     for call in (*refused, client.lock(f"{name}/new").acquire):
         with fails_with(Reason.CLOSED):
             call()
@@ -51,7 +51,7 @@ async def test_async_client_waits_for_running_tasks(url: str, name: str) -> None
             inside.set()
             await asyncio.sleep(0.05)
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         task = asyncio.create_task(work())
         await inside.wait()
     await task  # would raise LostError
@@ -60,7 +60,7 @@ async def test_async_client_waits_for_running_tasks(url: str, name: str) -> None
 def test_remaining_locks_are_lost_but_not_released(
     url: str, other: Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
-    client = Client(url)
+    client = connect(url)
     parent = client.lock(name).acquire()
     child = client.lock(name).acquire(parent=parent)
     blocker = other.lock(f"{name}-busy").acquire()
@@ -77,7 +77,7 @@ def test_remaining_locks_are_lost_but_not_released(
 
 
 def test_release_option_ends_a_close_in_progress(url: str, other: Client, name: str) -> None:
-    client = Client(url)
+    client = connect(url)
     handle = client.lock(name).acquire()
     first = in_thread(lambda: client.close(600))
     eventually(client._core.closing.is_set)
@@ -90,7 +90,7 @@ def test_release_option_ends_a_close_in_progress(url: str, other: Client, name: 
 def test_close_in_a_signal_handler_keeps_the_interrupted_block(
     url: str, other: Client, name: str
 ) -> None:
-    client = Client(url)
+    client = connect(url)
     before = signal.signal(signal.SIGUSR1, lambda *_: client.close(float("inf")))
     try:
         with pytest.raises(holdfast.LostError, match="closed"), client.lock(name):

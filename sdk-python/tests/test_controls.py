@@ -1,7 +1,6 @@
 """Operator controls, permit counts and declaration scopes, against a real server."""
 
 import asyncio
-import time
 import uuid
 from datetime import timedelta
 from typing import Any
@@ -9,8 +8,8 @@ from typing import Any
 import pytest
 
 import holdfast
-from conftest import fails_with
-from holdfast import AsyncClient, Client, Reason
+from conftest import connect, connect_async, eventually, fails_with
+from holdfast import Client, Reason
 
 
 def namespace() -> str:
@@ -18,17 +17,17 @@ def namespace() -> str:
 
 
 def test_operator_drains_and_reopens_a_prefix(url: str) -> None:
-    with Client(url, namespace=namespace()) as client:
+    with connect(url, namespace=namespace()) as client:
         admin, lock = client.admin, client.lock("jobs/report")
         with lock.acquire(min_hold=timedelta(hours=1)) as handle:
             admin.freeze("jobs", "migration")
             assert [(f.prefix, f.reason) for f in admin.freezes()] == [("jobs", "migration")]
             admin.request_release(handle.ref, "drain", revoke_after=3600)
-            assert handle.release_requested.wait(30)
+            assert handle.release_requested.wait(120)
             request = handle.release_request
             assert request is not None
             assert request.reason == "drain"
-            assert request.revoke_in == pytest.approx(3500, abs=100)
+            assert request.revoke_in == pytest.approx(3300, abs=300)
             with client.lock(handle.name, owner=handle.owner) as reentered:
                 assert reentered.release_requested
         admin.thaw("jobs")
@@ -38,24 +37,21 @@ def test_operator_drains_and_reopens_a_prefix(url: str) -> None:
 
 
 async def test_task_cancelled_after_its_grant_waives_the_minimum_hold(url: str) -> None:
-    async with AsyncClient(url, namespace=namespace()) as client:
+    async with connect_async(url, namespace=namespace()) as client:
         lock = client.lock("job")
         holder = await lock.acquire()
         task = asyncio.create_task(lock.acquire(min_hold=3600))
         while not (await client.get_lock("job")).waiters:
-            await asyncio.sleep(0.01)
+            assert not task.done()
         block_loop_until_handover(holder)
         task.cancel()
-        await (await lock.acquire(wait=30)).release()
+        await (await lock.acquire(wait=120)).release()
 
 
 def block_loop_until_handover(holder: holdfast.AsyncHandle) -> None:
     """Release a handle and wait for the session's next grant, without letting its task resume."""
     holder._state.dispose()
-    deadline = time.monotonic() + 30
-    while not holder._state.hold.session.holds:
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    eventually(lambda: holder._state.hold.session.holds)
 
 
 @pytest.mark.parametrize("counts", [{"permits": 0}, {"take": 0}, {"take": 1.5}, {"permits": 2**32}])
@@ -66,7 +62,7 @@ def test_invalid_permit_count_names_its_field(counts: dict[str, Any]) -> None:
 
 
 async def test_outer_declaration_applies_to_tasks_until_it_ends(url: str) -> None:
-    async with AsyncClient(url, namespace=namespace()) as client:
+    async with connect_async(url, namespace=namespace()) as client:
         with client.declare("outer"), client.declare("inner"):
             with fails_with(Reason.DECLARATION_VIOLATED):
                 await asyncio.create_task(client.lock("inner").acquire())

@@ -6,15 +6,14 @@ import gc
 import logging
 import socket
 import threading
-import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 import pytest
 
 import holdfast
-from conftest import eventually, open_sockets
-from holdfast import AsyncClient, Client, Reason
+from conftest import connect, connect_async, eventually, open_sockets
+from holdfast import Client, Reason
 from holdfast._api import core as core_module
 from holdfast._errors import has_reason
 from holdfast._runtime.engine import BlockingWait, Engine, run_blocking
@@ -25,9 +24,10 @@ def engine_threads() -> int:
     return sum(t.name == "holdfast" for t in threading.enumerate())
 
 
+@pytest.mark.realtime
 def test_collected_client_without_locks_shuts_down(url: str, other: Client, name: str) -> None:
     before = engine_threads()
-    client = Client(url)
+    client = connect(url)
     with client.lock(name) as handle:
         session_id = handle.session_id
     del handle
@@ -38,8 +38,9 @@ def test_collected_client_without_locks_shuts_down(url: str, other: Client, name
     assert session_id not in {session.id for session in other.list_sessions()}
 
 
+@pytest.mark.realtime
 def test_handle_keeps_client_alive(url: str, name: str) -> None:
-    handle = Client(url).lock(name).acquire()
+    handle = connect(url).lock(name).acquire()
     gc.collect()
     handle.check()
     handle.release()
@@ -68,7 +69,7 @@ def test_close_does_not_wait_for_dns(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 async def test_async_close_does_not_block_event_loop(url: str, name: str) -> None:
-    client = AsyncClient(url)
+    client = connect_async(url)
     await client.lock(name).acquire()
     job = client._core._start_shutdown
     unblock = threading.Event()
@@ -87,18 +88,18 @@ async def test_async_close_does_not_block_event_loop(url: str, name: str) -> Non
 
 
 async def test_close_gives_each_waiter_its_own_error(url: str, name: str) -> None:
-    client = AsyncClient(url)
-    async with AsyncClient(url) as holder, holder.lock(name):
+    client = connect_async(url)
+    async with connect_async(url) as holder, holder.lock(name):
         waits = [asyncio.create_task(client.lock(name).acquire()) for _ in range(5)]
-        deadline = time.monotonic() + 20
         while (await holder.get_lock(name)).waiters_total < 5:
-            assert time.monotonic() < deadline
+            assert not any(wait.done() for wait in waits)
         await client.close()
         ended = await asyncio.gather(*waits, return_exceptions=True)
     assert all(has_reason(e, Reason.CLOSED) for e in ended)
     assert len({id(e) for e in ended}) == 5
 
 
+@pytest.mark.realtime
 def test_loss_is_logged_outside_session_lock(url: str, other: Client, name: str) -> None:
     """A log handler must be able to wait for another thread that uses a handle."""
 
@@ -108,29 +109,30 @@ def test_loss_is_logged_outside_session_lock(url: str, other: Client, name: str)
         def emit(self, record: logging.LogRecord) -> None:
             thread = threading.Thread(target=lambda: handle.held)
             thread.start()
-            thread.join(30)
+            thread.join(120)
             self.succeeded = not thread.is_alive()
 
     logger = logging.Logger("test")
     handler = HandleReader()
     logger.addHandler(handler)
-    with Client(url, logger=logger) as client:
+    with connect(url, logger=logger) as client:
         handle = client.lock(name).acquire()
         other.admin.revoke_session(handle.session_id)
         eventually(lambda: handler.succeeded)
 
 
+@pytest.mark.realtime
 @pytest.mark.parametrize("kind", ["blocking", "asyncio"])
 def test_close_leaks_no_threads_or_sockets(url: str, name: str, kind: str) -> None:
     threads, sockets = threading.active_count(), open_sockets()
 
     def blocking() -> None:
-        with Client(url) as client, client.lock(name):
+        with connect(url) as client, client.lock(name):
             events = client.watch(name)
             next(events)
 
     async def asynchronous() -> None:
-        async with AsyncClient(url) as client, client.lock(name):
+        async with connect_async(url) as client, client.lock(name):
             events = client.watch(name)
             await events.__anext__()
             lock = client.lock(name, background=True)
@@ -151,7 +153,7 @@ def test_close_races_with_session_open(
     url: str, name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """HF-11.9: the new session must be closed, and its acquire must fail."""
-    client, open_session = Client(url), core_module.open_session
+    client, open_session = connect(url), core_module.open_session
     opened: Future[Session] = Future()
 
     async def open_despite_cancellation(*args: Any) -> Session:
@@ -162,11 +164,11 @@ def test_close_races_with_session_open(
 
     monkeypatch.setattr(core_module, "open_session", open_despite_cancellation)
     with ThreadPoolExecutor() as pool:
-        acquire = pool.submit(client.lock(name).acquire, wait=1)
-        session = opened.result(20)
+        acquire = pool.submit(client.lock(name).acquire)
+        session = opened.result(120)
         client.close()
         assert has_reason(session.ended, Reason.CLOSED)
-        assert has_reason(acquire.exception(20), Reason.CLOSED)
+        assert has_reason(acquire.exception(120), Reason.CLOSED)
 
 
 async def test_concurrent_close_waits_for_release(
@@ -180,10 +182,10 @@ async def test_concurrent_close_waits_for_release(
         await close_at_server(session, abandon=abandon)
 
     monkeypatch.setattr(Session, "close_at_server", slow_close)
-    c = AsyncClient(url)
+    c = connect_async(url)
     handle = await c.lock(name).acquire()
     first = asyncio.ensure_future(c.close(release=True))
-    assert await handle.lost.wait(20)
+    assert await handle.lost.wait(120)
     await c.close()
     assert not client.get_lock(name).holders
     await first

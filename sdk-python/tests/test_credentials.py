@@ -3,26 +3,20 @@
 import asyncio
 import json
 import time
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
 
 import holdfast
+from conftest import connect, connect_async
 from holdfast._gen.holdfast.v1.errors_pb import ErrorReason
 from holdfast._transport import credentials, token_sources
 from nodes import FakeNode, ok, reject_with
+from simulation import Simulation
 
 VECTORS = json.loads(
     (Path(__file__).parents[2] / "conformance/vectors/credentials.json").read_text("utf-8")
 )
-
-
-@pytest.fixture
-async def node() -> AsyncIterator[FakeNode]:
-    fake = FakeNode()
-    yield fake
-    await fake.stop()
 
 
 def test_tokens_are_validated_and_hidden() -> None:
@@ -76,12 +70,12 @@ def test_plaintext_needs_opt_in() -> None:
 async def test_environment_token_ignores_plaintext_leader(
     node: FakeNode, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    url = await node.start()
+    url = node.url
     redirect = reject_with(ErrorReason.NOT_LEADER, url.replace("127.0.0.1", "0.0.0.0"))
     node.handler = lambda body: (redirect if node.calls == 1 else ok())(body)
     monkeypatch.setenv("HOLDFAST_AUTH_TOKEN", "s3cret")
     monkeypatch.setenv("HOLDFAST_CACERT", str(tmp_path / "missing"))
-    async with holdfast.AsyncClient(url) as client:
+    async with connect_async(url) as client:
         await client.get_lock("a")
     assert b"authorization: Bearer s3cret\r\n" in node.last_header
     assert b"host: 127.0.0.1" in node.last_header
@@ -89,7 +83,7 @@ async def test_environment_token_ignores_plaintext_leader(
         holdfast.Client("https://localhost:1")
     monkeypatch.setenv("HOLDFAST_AUTH_TOKEN_FILE", "token")
     with pytest.raises(holdfast.InvalidArgumentError, match="cannot be combined"):
-        holdfast.Client(url)
+        connect(url)
 
 
 async def test_async_callback_runs_once_on_the_callers_loop(node: FakeNode) -> None:
@@ -99,16 +93,16 @@ async def test_async_callback_runs_once_on_the_callers_loop(node: FakeNode) -> N
         loops.append(asyncio.get_running_loop())
         return "s3cret"
 
-    async with holdfast.AsyncClient(await node.start(), auth_token=fetch) as client:
+    async with holdfast.AsyncClient(node.url, auth_token=fetch) as client:
         await asyncio.gather(*(client.get_lock("a") for _ in range(5)))
     assert loops == [asyncio.get_running_loop()]
 
 
-async def test_callback_is_refreshed_ahead_of_expiry(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_callback_is_refreshed_ahead_of_expiry(simulation: Simulation) -> None:
     now, tokens = time.time(), iter(["first", "second"])
     source = token_sources.CallbackToken(lambda: (next(tokens), now + 100))
     await source.ensure(20, "")
-    monkeypatch.setattr("holdfast._runtime.clock.wall", lambda: now + 75)
+    simulation.advance(75)
     await source.ensure(0, "")
     assert source.token == "first"
     assert source._pending is not None

@@ -13,8 +13,8 @@ import pytest
 from starlette.responses import Response, StreamingResponse
 from werkzeug import wrappers
 
-from conftest import fails_with
-from holdfast import AsyncClient, Client, Reason, escape_segment
+from conftest import connect, connect_async, fails_with
+from holdfast import Client, Reason, escape_segment
 from holdfast._api.decorators import format_lock_name
 
 
@@ -53,8 +53,8 @@ def test_lazy_functions_are_refused_when_decorated(client: Client, url: str) -> 
             client.locked("a")(fn)
     for fn in lazy:
         with refused():
-            AsyncClient(url).locked("a")(fn)
-    assert AsyncClient(url).locked("a")(coroutine) is not coroutine
+            connect_async(url).locked("a")(fn)
+    assert connect_async(url).locked("a")(coroutine) is not coroutine
 
 
 LAZY_RESULTS: list[Callable[[], object]] = [
@@ -88,7 +88,7 @@ async def test_lazy_results_of_coroutines_are_refused(url: str, name: str) -> No
     async def call(fn: Callable[[], object]) -> object:
         return fn()
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         for fn in (*LAZY_RESULTS, asyncio.get_running_loop().create_future):
             with refused():
                 await client.locked(name)(call)(fn)
@@ -119,7 +119,7 @@ async def test_recursion_needs_the_reentrant_option(url: str, name: str, asynchr
         locked = client.locked(name, **options)(fn)
         return await locked(2) if asynchronous else locked(2)
 
-    client = (AsyncClient if asynchronous else Client)(url)
+    client = (connect_async if asynchronous else connect)(url)
     with fails_with(Reason.SELF_DEADLOCK):
         await recurse()
     assert await recurse(reentrant=True) == 2

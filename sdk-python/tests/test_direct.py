@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from conftest import eventually, fails_with, in_thread
-from holdfast import AsyncClient, Client, Reason
+from conftest import connect_async, eventually, fails_with, in_thread
+from holdfast import Client, Reason
 from holdfast._gen.holdfast.v1 import errors_pb
 from holdfast._runtime.engine import BlockingWait, in_engine
 from holdfast._session.session import Session
@@ -18,9 +18,10 @@ from holdfast._transport import token_sources
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.connection import Connection
 from holdfast._transport.credentials import Credentials, load_token
+from holdfast._transport.direct import MAX_DIRECT_WAIT, ROUTE_LIFETIME
 from nodes import TransportHarness, reject_with
+from simulation import Simulation
 
-pytestmark = pytest.mark.usefixtures("always_direct")
 BATCH = CallPolicy(batch=True)
 
 
@@ -40,7 +41,7 @@ def senders(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 
 @pytest.fixture
-def session(client: Client, name: str, always_direct: None) -> Session:
+def session(client: Client, name: str) -> Session:
     """The session of `client`, whose next batch can be direct."""
     client.lock(name).acquire().release()
     (opened,) = client._core.sessions
@@ -55,7 +56,7 @@ def while_waiting(monkeypatch: pytest.MonkeyPatch, f: Callable[[], object]) -> N
     async def interrupted(*_: object) -> bool:
         monkeypatch.setattr(BlockingWait, "readable", readable)
         f()
-        return True  # If the engine has read the response meanwhile, a poll would last 600 s.
+        return True  # If the engine has read the response meanwhile, a poll would only time out.
 
     monkeypatch.setattr(BlockingWait, "readable", interrupted)
 
@@ -72,7 +73,7 @@ def test_lone_thread_does_not_wake_the_engine(
 
 
 async def test_lone_task_sends_its_own_batches(url: str, senders: list[str], name: str) -> None:
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         for _ in range(2):
             await (await client.lock(name).acquire()).release()
     assert senders == ["engine", "caller", "caller", "caller"]
@@ -91,7 +92,12 @@ def test_queued_acquire_is_not_sent_again(
 
 
 def test_adopted_batch_counts_from_its_send_time(
-    client: Client, session: Session, senders: list[str], name: str, monkeypatch: pytest.MonkeyPatch
+    simulation: Simulation,
+    client: Client,
+    session: Session,
+    senders: list[str],
+    name: str,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """HF-2.9. The engine completes the batch of a caller that is stuck, without being asked."""
     timings, waiting_since = [], []
@@ -100,10 +106,9 @@ def test_adopted_batch_counts_from_its_send_time(
 
     def stall() -> None:
         waiting_since.append(session.clock())
-        monkeypatch.setattr("holdfast._session.direct.MAX_DIRECT_WAIT", 10**6)
-        eventually(lambda: session.holds)
+        simulation.advance(1 + MAX_DIRECT_WAIT / 1e9)  # The engine checks once a second.
+        assert session.holds
 
-    session.direct.watch = lambda: waiting_since and type(session.direct).watch(session.direct)
     while_waiting(monkeypatch, stall)
     client.lock(name).acquire().check()
     assert senders == ["caller"]
@@ -115,7 +120,7 @@ def test_broken_connection_is_retried_under_the_same_id(
 ) -> None:
     def lose_response() -> None:
         sock = session.direct.batch.call.socket
-        select.select([sock], [], [], 20)
+        select.select([sock], [], [], 120)
         sock.recv(1 << 16)
         sock.shutdown(socket.SHUT_RDWR)
 
@@ -147,7 +152,7 @@ def test_timeout_error_of_a_signal_handler_reaches_the_caller(
 
 
 async def test_cancelled_task_leaves_no_grant(url: str, other: Client, name: str) -> None:
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         await (await client.lock(name).acquire()).release()
         (session,) = client._core.sessions
         task = asyncio.create_task(client.lock(name).acquire())
@@ -170,7 +175,7 @@ async def test_route_is_offered_only_while_nothing_fails(env: TransportHarness) 
     assert not offered()
     await env.get(BATCH)
     assert offered()
-    env.now += 600 * 10**9
+    env.now += ROUTE_LIFETIME
     assert not offered()
     await env.get(BATCH)
     env.nodes[0].handler = reject_with(errors_pb.ErrorReason.NO_QUORUM)
@@ -184,13 +189,11 @@ async def test_route_is_offered_only_while_nothing_fails(env: TransportHarness) 
     assert offered()
 
 
-def test_token_file_that_is_due_is_left_to_the_engine(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_token_file_that_is_due_is_left_to_the_engine(simulation: Simulation, tmp_path: Path) -> None:
     """HF-11.14."""
     (tmp_path / "token").write_text("secret")
     credentials = Credentials(load_token(None, tmp_path / "token"))
-    monkeypatch.setattr(token_sources, "FILE_CHECK_INTERVAL", 600)
+    simulation.advance(token_sources.FILE_CHECK_INTERVAL - 0.001)
     assert credentials.peek() == credentials.cached()
-    monkeypatch.setattr(token_sources, "FILE_CHECK_INTERVAL", 0)
+    simulation.advance(0.001)
     assert credentials.peek() is None

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.realtime
+
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = sorted(ROOT.glob("examples/*/python/main.py"))
 CODE_BLOCK = re.compile(r"```python\n(.*?)```", re.DOTALL)

@@ -61,13 +61,8 @@ async def test_upgrade_waits_for_pending_rollback() -> None:
 
 
 @pytest.mark.parametrize("released", [False, True])
-async def test_acquire_during_rollback_is_retried(
-    released: bool,
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+async def test_acquire_during_rollback_is_retried(released: bool) -> None:
     """The acquire must not rely on the upgraded mode, even if the hold has been released."""
-    # Only set_time makes batches overdue.
-    monkeypatch.setattr("holdfast._session.batch.MIN_SECOND_BATCH_DELAY", 10**9)
     env = SessionHarness()
     hold = await acquire_hold(env)
     await reenter(env, hold.owner, depth=2)  # before the upgrade

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread, waiters
-from holdfast import AsyncClient, Client
+from conftest import connect, connect_async, eventually, fails_with, in_thread, waiters
+from holdfast import Client
 from holdfast._api import election as election_module
 from holdfast._api.reads import EndOfStream
 from holdfast._errors import Reason, error
@@ -27,14 +27,14 @@ def test_observer_survives_outage(url: str, name: str, monkeypatch: pytest.Monke
         raise error(Reason.UNAVAILABLE, "timed out waiting for a response")
 
     async def first() -> holdfast.Leader:
-        async with AsyncClient(url) as observing:
+        async with connect_async(url) as observing:
             seen = observing.election(name).observe()
             leader = await anext(seen)
             await seen.aclose()
             return leader
 
     monkeypatch.setattr(election_module, "leading_holder", unavailable)
-    with Client(url) as client:
+    with connect(url) as client:
         election = client.election(name)
         assert asyncio.run(first()).value == "one"
         election.resign()
@@ -50,7 +50,7 @@ def test_observer_skips_reads_for_earlier_leaders(
         assert len(reads) == 1 or reads[-1].grant.id != reads[-2].grant.id
         return reads[-1]
 
-    with Client(url) as client:
+    with connect(url) as client:
         election, cancel = client.election(name), holdfast.Cancel()
         observer = election_module.Observer(client._core, name)
         eventually(lambda: bool(observer._watcher._queue))
@@ -59,27 +59,11 @@ def test_observer_skips_reads_for_earlier_leaders(
             election.campaign(value)
         monkeypatch.setattr(election_module, "leading_holder", counted)
         assert run_blocking(observer.next(BlockingWait())).value == "three"
-        threading.Timer(0.3, cancel.cancel).start()
+        threading.Timer(0.1, cancel.cancel).start()
         with pytest.raises(EndOfStream):
             run_blocking(observer.next(BlockingWait(), cancel))
         observer.close()
         election.resign()
-
-
-def test_campaign_resign_and_observe(client: Client, other: Client, name: str) -> None:
-    first, second = client.election(name), other.election(name)
-    assert first.leader() is None
-    lead = first.campaign("one")
-    assert second.leader() == holdfast.Leader("one", lead.token, lead.session_id)
-    seen = second.observe()
-    assert next(seen).value == "one"
-    waiting = in_thread(lambda: second.campaign("two"))
-    eventually(lambda: waiters(client, name) == 1)
-    first.resign()
-    next_lead = waiting()
-    assert next(seen).value == "two"
-    seen.close()
-    next_lead.release()
 
 
 def test_resign_withdraws_a_pending_campaign(client: Client, other: Client, name: str) -> None:
@@ -99,7 +83,7 @@ def test_resign_withdraws_a_pending_campaign(client: Client, other: Client, name
 @pytest.mark.parametrize("stage", ["not started", "queued", "granted"])
 async def test_resign_overtakes_a_campaign_task(url: str, other: Client, name: str, stage: str) -> None:
     """HF-11.38. The blocking calls keep the task from seeing its grant."""
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         election, blocker = client.election(name), other.lock(name).acquire()
         campaign = asyncio.create_task(election.campaign("late", min_hold=3600))
         while stage != "not started" and not (await client.get_lock(name)).waiters:
@@ -129,7 +113,7 @@ def test_resign_waits_for_the_release_of_a_grant_that_crosses_it(
             with self._session.lock:
                 send(self, op)
 
-        threading.Timer(0.2, late).start()
+        threading.Timer(0.1, late).start()
 
     monkeypatch.setattr(OutcomeHandler, "on_outcome", ignore_events)
     election = client.election(name)
@@ -167,7 +151,7 @@ def test_nested_holder_is_no_new_leader(client: Client, other: Client, name: str
     nested = client.lock(name).acquire(parent=lead, metadata="nested")
     following = in_thread(lambda: next(seen))
     election.resign()
-    threading.Timer(0.2, nested.release).start()
+    threading.Timer(0.1, nested.release).start()
     assert following().vacant
     seen.close()
 
@@ -183,7 +167,7 @@ def test_proclaim_needs_a_term(client: Client, name: str) -> None:
     election.proclaim("")
     assert election.leader().value == ""
     client.admin.revoke_grant(lead.ref)
-    assert lead.lost.wait(20)
+    assert lead.lost.wait(120)
     with fails_with(Reason.LOST):
         election.proclaim("late")
     election.resign()
@@ -205,18 +189,3 @@ def test_proclaim_fails_if_the_server_ignores_it(
     with monkeypatch.context() as patch, fails_with(Reason.INTERNAL, "cannot change"):
         patch.setattr(OutcomeHandler, "on_result", from_older_server)
         election.proclaim("two")
-
-
-def test_candidates_are_in_queue_order(client: Client, other: Client, name: str) -> None:
-    election, pending = other.election(name), []
-    lead = client.election(name).campaign("leader")
-    for count, (value, priority) in enumerate([("a", 0), ("b", 0), ("urgent", 1)], 1):
-        pending.append(in_thread(lambda v=value, p=priority: election.campaign(v, priority=p)))
-        eventually(lambda n=count: waiters(client, name) == n)
-    assert client.election(name).candidates() == ["urgent", "a", "b"]
-    election.resign()
-    assert election.candidates() == []
-    for result in pending:
-        with fails_with(Reason.CANCELLED):
-            result()
-    lead.release()

@@ -9,12 +9,14 @@ from urllib.parse import urlsplit
 import pytest
 
 import holdfast
+from conftest import connect_async
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.endpoint import parse_endpoint
+from network import Network
 from nodes import TransportHarness, hang, ok
 
 
-async def test_calls_go_through_a_path_prefix(url: str, name: str) -> None:
+async def test_calls_go_through_a_path_prefix(network: Network, url: str, name: str) -> None:
     target, paths = urlsplit(url), set()
 
     async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -29,12 +31,10 @@ async def test_calls_go_through_a_path_prefix(url: str, name: str) -> None:
         await asyncio.gather(copy(reader, upstream[1]), copy(upstream[0], writer))
 
     connections: list[Any] = []
-    async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
-        endpoint = f"127.0.0.1:{server.sockets[0].getsockname()[1]}/a/locks/"
-        client = holdfast.AsyncClient(endpoint, follow_leader=False)
-        async with client, client.lock(name) as handle:
-            await client.admin.request_release(handle.ref)
-            assert await handle.release_requested.wait(20)
+    endpoint = network.listen(proxy).removeprefix("http://") + "/a/locks/"
+    async with connect_async(endpoint, follow_leader=False) as client, client.lock(name) as handle:
+        await client.admin.request_release(handle.ref)
+        assert await handle.release_requested.wait(120)
     await asyncio.gather(*connections)
     assert b"/a/locks/holdfast.v1.SessionService/Events" in paths
     assert all(path.startswith(b"/a/locks/holdfast.v1.") for path in paths)

@@ -9,21 +9,29 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from conftest import run_python
+from conftest import connect, run_python
 from holdfast import Client
 
+pytestmark = pytest.mark.realtime
+
+# On a slow machine, an exit would give up, or last long enough for the warning about a dropped handle.
+PATIENT = """
+import holdfast
+holdfast._api.exit.EXIT_TIMEOUT = holdfast._session.session.SETTLE_TIMEOUT = 60
+holdfast._api.abandoned.WARNING_DELAY = 60
+"""
 SETUP = """
 import asyncio, gc, multiprocessing.util, os, signal, sys, threading, time
 import holdfast
 
 url, name = sys.argv[1:]
-client = holdfast.Client(url, ttl=120)
+client = holdfast.Client(url, ttl=600, call_timeout=60)
 main = client.lock(name + "/main").acquire()
 main._state.loss.add(lambda: os._exit(3))  # `on_lost` would keep the handle reachable
 
 def daemon(step):
     done = threading.Event()
-    threading.Thread(target=lambda: (step(), done.set(), time.sleep(60)), daemon=True).start()
+    threading.Thread(target=lambda: (step(), done.set(), time.sleep(600)), daemon=True).start()
     done.wait()
 
 def daemon_waiting_for_main():
@@ -44,7 +52,10 @@ GEVENT = "from gevent import monkey; monkey.patch_all()"
 CASES = {
     "end of script": ("", []),
     "collected client": ("del client, main; gc.collect()", []),
-    "async client": ("asyncio.run(holdfast.AsyncClient(url).lock(name + '/a').acquire())", []),
+    "async client": (
+        "asyncio.run(holdfast.AsyncClient(url, ttl=600, call_timeout=60).lock(name + '/a').acquire())",
+        [],
+    ),
     "non-daemon thread": ("threading.Thread(target=work).start()", []),
     "non-daemon process": (
         "import warnings; warnings.simplefilter('ignore')\n"
@@ -58,7 +69,7 @@ CASES = {
     "daemon in a block": (IN_BLOCK + "; daemon_waiting_for_main()", ["daemon", "main"]),
     "foreign thread in a block": (
         "import _thread; done = threading.Event(); block = client.lock(name + '/daemon')\n"
-        "_thread.start_new_thread(lambda: (block.__enter__(), done.set(), time.sleep(60)), ())\n"
+        "_thread.start_new_thread(lambda: (block.__enter__(), done.set(), time.sleep(600)), ())\n"
         "done.wait()",
         ["daemon", "main"],
     ),
@@ -76,7 +87,8 @@ CASES = {
 @pytest.mark.parametrize("case", CASES)
 def test_exit(url: str, client: Client, name: str, case: str) -> None:
     ending, held = CASES[case]
-    run_python((GEVENT if case.startswith("gevent") else "") + SETUP + ending, url, name)
+    prelude = GEVENT if case.startswith("gevent") else ""
+    run_python(prelude + PATIENT + SETUP + ending, url, name)
     left = [lock.name for lock in client.list_locks(name) if lock.name != name]
     assert left == [f"{name}/{suffix}" for suffix in held]
 
@@ -86,7 +98,7 @@ import concurrent.futures, multiprocessing, os, sys, threading, time
 import holdfast
 
 url, name, method = sys.argv[1:]
-client = holdfast.Client(url, ttl=120, namespace=method)
+client = holdfast.Client(url, ttl=600, namespace=method)
 held = [client.lock(f"{name}/import/{os.getpid()}").acquire()]
 
 def hold():
@@ -117,11 +129,11 @@ if __name__ == "__main__":
 def test_pool_workers_release_their_locks(url: str, name: str, method: str, tmp_path: Path) -> None:
     """HF-11.9."""
     script = tmp_path / "workers.py"
-    script.write_text(WORKERS)
+    script.write_text(PATIENT + WORKERS)
     command = [sys.executable, "-Wignore::DeprecationWarning", script, url, name, method]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert (done.returncode, done.stderr) == (0, "")
-    with Client(url, namespace=method) as client:
+    with connect(url, namespace=method) as client:
         assert (list(client.list_locks()), list(client.list_sessions())) == ([], [])
 
 
@@ -154,7 +166,7 @@ asyncio.run(main())
 
     async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
         delayed = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        await asyncio.to_thread(run_python, program, delayed, url, name)
+        await asyncio.to_thread(run_python, PATIENT + program, delayed, url, name)
     assert list(client.list_locks(name)) == []
 
 
@@ -171,7 +183,7 @@ async def test_exit_releases_during_a_close(
 import asyncio, gc, sys, holdfast
 async def main():
     global handle
-    client = holdfast.AsyncClient(sys.argv[1], ttl=120, follow_leader=False)
+    client = holdfast.AsyncClient(sys.argv[1], ttl=600, follow_leader=False)
     handle = await client.lock(sys.argv[2]).acquire()
     {start_close}
     await asyncio.sleep(0.05)
@@ -193,7 +205,7 @@ asyncio.run(main())
 
     async with await asyncio.start_server(proxy, "127.0.0.1", 0) as server:
         slow = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        await asyncio.to_thread(run_python, program, slow, name)
+        await asyncio.to_thread(run_python, PATIENT + program, slow, name)
     assert list(client.list_locks(name)) == []
 
 
@@ -208,7 +220,7 @@ with holdfast.testing.Server() as server:
 EXITS = {
     "blocking": """
 import sys, threading, holdfast
-c = holdfast.Client(sys.argv[1])
+c = holdfast.Client(sys.argv[1], ttl=600, call_timeout=60)
 h = c.lock(sys.argv[2]).acquire()
 threading.Thread(target=c.lock(sys.argv[2]).acquire, daemon=True).start()
 while c.get_lock(sys.argv[2]).waiters_total == 0:
@@ -219,7 +231,7 @@ next(events)
     "asyncio": """
 import asyncio, sys, holdfast
 async def main():
-    c = holdfast.AsyncClient(sys.argv[1])
+    c = holdfast.AsyncClient(sys.argv[1], ttl=600, call_timeout=60)
     h = await c.lock(sys.argv[2]).acquire()
     asyncio.create_task(c.lock(sys.argv[2]).acquire())
     while (await c.get_lock(sys.argv[2])).waiters_total == 0:
@@ -230,7 +242,7 @@ asyncio.run(main())
 """,
     "an error": """
 import sys, holdfast
-c = holdfast.Client(sys.argv[1])
+c = holdfast.Client(sys.argv[1], ttl=600, call_timeout=60)
 with c.lock(sys.argv[2]):
     raise SystemExit(0)
 """,
@@ -240,10 +252,10 @@ with c.lock(sys.argv[2]):
 @pytest.mark.parametrize("kind", EXITS)
 def test_exit_without_close_is_silent(url: str, name: str, kind: str) -> None:
     done = subprocess.run(
-        [sys.executable, "-c", EXITS[kind], url, name],
+        [sys.executable, "-c", PATIENT + EXITS[kind], url, name],
         capture_output=True,
         text=True,
-        timeout=60,
+        timeout=120,
         check=False,
     )
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")

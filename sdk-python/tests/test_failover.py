@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import selectors
 import subprocess
 import sys
 
@@ -12,7 +11,7 @@ from holdfast._gen.holdfast.v1 import cluster_pb, lock_pb, types_pb
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.failover import OpenStream
 from holdfast._transport.transport import Transport
-from nodes import TransportHarness, hang, proto
+from nodes import FakeNode, hang, proto
 
 PROGRAM = """
 import os, sys
@@ -20,7 +19,7 @@ import holdfast
 from holdfast._transport import call
 
 object.__setattr__(call.READ, "timeout", 0)  # only the monitor can end an attempt
-with holdfast.Client(*sys.argv[1:]) as client:
+with holdfast.Client(*sys.argv[1:], call_timeout=60) as client:
     client.get_lock("answered")  # a node that has never responded causes no poll
     client.get_lock("a")
     if os.fork() == 0:
@@ -33,30 +32,23 @@ print("parent")
 """
 
 
+@pytest.mark.realtime
 @pytest.mark.parametrize("prelude", ["", "from gevent import monkey; monkey.patch_all()"])
-async def test_parent_and_child_leave_a_frozen_endpoint(
-    env: TransportHarness, prelude: str
-) -> None:
+async def test_parent_and_child_leave_a_frozen_endpoint(prelude: str) -> None:
     answer = proto(lock_pb.GetLockResponse(cluster=types_pb.ClusterRef(term=1)))
     elected = proto(cluster_pb.AwaitLeaderResponse(cluster=types_pb.ClusterRef(term=2)))
-    frozen, leader = env.nodes[:2]
+    frozen, leader = FakeNode(None), FakeNode(None)
     frozen.handler = lambda body: (answer if b"answered" in body else hang)(body)
     leader.handler = lambda body: (elected if b"AwaitLeader" in leader.last_header else answer)(body)
-    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", prelude + PROGRAM, *env.urls[:2]]
+    servers = [await asyncio.start_server(node.serve, "127.0.0.1", 0) for node in (frozen, leader)]
+    urls = [f"127.0.0.1:{server.sockets[0].getsockname()[1]}" for server in servers]
+    command = [sys.executable, "-Wignore::DeprecationWarning", "-c", prelude + PROGRAM, *urls]
     done = await asyncio.to_thread(
-        subprocess.run, command, capture_output=True, text=True, timeout=60, check=False
+        subprocess.run, command, capture_output=True, text=True, timeout=120, check=False
     )
+    for server in servers:
+        server.close()
     assert (done.stdout.split(), done.stderr) == (["child", "parent"], "")
-
-
-class VirtualTime(selectors.SelectSelector):
-    """A selector that advances a clock instead of waiting."""
-
-    now = 0.0
-
-    def select(self, timeout: float | None = None) -> list:
-        self.now += timeout or 0
-        return []
 
 
 async def elect(
@@ -70,6 +62,7 @@ async def elect(
 ) -> dict[str, int]:
     """Report an election at 850 ms. Return the ms at which a call and the event stream end."""
     loop = asyncio.get_running_loop()
+    started = loop.time()
     transport = Transport(
         ["http://127.0.0.1:1", "http://127.0.0.1:2"],
         clock=lambda: 0,
@@ -83,11 +76,11 @@ async def elect(
     times: dict[str, int] = {}
 
     def record(event: str) -> None:
-        times.setdefault(event, round(loop.time() * 1000))
+        times.setdefault(event, round((loop.time() - started) * 1000))
 
     async def poll(endpoint: object, after: int, limit: float) -> types_pb.ClusterRef | None:
         if endpoint is witness:
-            await asyncio.sleep(0.85 - loop.time() if after == 1 else limit)
+            await asyncio.sleep(started + 0.85 - loop.time() if after == 1 else limit)
             return types_pb.ClusterRef(term=2, leader=witness.base)
         record("polled")
         if confirms:
@@ -119,11 +112,5 @@ async def elect(
     ],
     ids=str,
 )
-def test_only_a_deposed_leader_is_left_early(options: dict, expected: dict[str, int]) -> None:
-    clock = VirtualTime()
-    loop = asyncio.SelectorEventLoop(clock)
-    loop.time = lambda: clock.now
-    try:
-        assert loop.run_until_complete(elect(**options)) == expected
-    finally:
-        loop.close()
+async def test_only_a_deposed_leader_is_left_early(options: dict, expected: dict[str, int]) -> None:
+    assert await elect(**options) == expected

@@ -12,15 +12,18 @@ from pathlib import Path
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_child, run_python
-from holdfast import AsyncClient, Client, LostReason, Reason
+from conftest import connect, connect_async, eventually, fails_with, in_child, run_python
+from holdfast import Client, LostReason, Reason
 from holdfast.testing import Server
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
+pytestmark = [
+    pytest.mark.realtime,
+    pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning"),
+]
 
 
 def test_child_does_not_inherit_locks(url: str, name: str) -> None:
-    with Client(url) as client, client.lock(name) as handle:
+    with connect(url) as client, client.lock(name) as handle:
 
         def child() -> None:
             assert threading.active_count() == 1  # no engine thread
@@ -54,7 +57,7 @@ def test_child_reports_its_own_pid(client: Client, name: str) -> None:
 
 
 def test_parent_keeps_renewing_while_children_use_new_clients(url: str, name: str) -> None:
-    with Client(url, ttl=2.0) as client, client.lock(name) as handle:
+    with connect(url, ttl=15) as client, client.lock(name) as handle:
         for i in range(20):
             client.lock(f"other/{name}/{i}").acquire().release()
             assert in_child(lambda: lock_with_new_client(url, f"forked/{name}")) == "ok"
@@ -68,13 +71,13 @@ def test_parent_keeps_renewing_while_children_use_new_clients(url: str, name: st
 
 
 def lock_with_new_client(url: str, name: str) -> None:
-    with Client(url) as own, own.lock(name) as mine:
+    with connect(url) as own, own.lock(name) as mine:
         assert mine.held
 
 
 def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
     """The child must not hang on a mutex that another thread held during the fork."""
-    with Client(url) as client:
+    with connect(url) as client:
         stop = threading.Event()
 
         def work(i: int) -> None:
@@ -103,7 +106,7 @@ def test_fork_while_threads_use_the_client(url: str, name: str) -> None:
 
 
 def test_block_exit_in_child_does_not_release(url: str, name: str) -> None:
-    with Client(url) as client:
+    with connect(url) as client:
 
         def child() -> None:
             with pytest.raises(holdfast.LostError):
@@ -120,7 +123,7 @@ def test_normal_child_exit_does_not_affect_parent(url: str, name: str) -> None:
     """The child's destructors must not touch the file descriptors shared with the parent."""
     program = """
 import os, sys, time, holdfast
-with holdfast.Client(sys.argv[1], ttl=2.0) as c, c.lock(sys.argv[2]) as h:
+with holdfast.Client(sys.argv[1], ttl=15) as c, c.lock(sys.argv[2]) as h:
     for _ in range(5):
         pid = os.fork()
         if pid == 0:
@@ -150,7 +153,7 @@ import os, signal, sys
 import holdfast
 
 url, name, path = sys.argv[1:]
-client = holdfast.Client(url, ttl=5.0)  # created before the fork, as in a preloaded application
+client = holdfast.Client(url, ttl=600)  # created before the fork, as in a preloaded application
 boot = client.lock(name + "/boot").acquire()
 
 def worker(rounds):
@@ -204,7 +207,7 @@ def test_prefork_server(url: str, name: str, tmp_path: Path) -> None:
 
 
 def test_fork_in_a_thread(url: str, name: str) -> None:
-    with Client(url) as client, client.lock(name) as handle:
+    with connect(url) as client, client.lock(name) as handle:
         output: list[str] = []
 
         def child() -> None:
@@ -221,7 +224,7 @@ def test_fork_in_a_thread(url: str, name: str) -> None:
 
 
 def test_watch_is_closed_in_child(url: str, name: str) -> None:
-    with Client(url) as client:
+    with connect(url) as client:
         events = client.watch(name)
         assert next(events).kind == "PROGRESS"
 
@@ -235,7 +238,7 @@ def test_watch_is_closed_in_child(url: str, name: str) -> None:
 
 def mp_child(pipe: Connection, url: str, name: str) -> None:
     async def main() -> int:
-        async with AsyncClient(url) as client, client.lock(name) as handle:
+        async with connect_async(url) as client, client.lock(name) as handle:
             return handle.token
 
     pipe.send(asyncio.run(main()))
@@ -244,14 +247,14 @@ def mp_child(pipe: Connection, url: str, name: str) -> None:
 @pytest.mark.parametrize("method", ["fork", "spawn", "forkserver"])
 def test_multiprocessing(url: str, name: str, method: str) -> None:
     async def main() -> None:
-        async with AsyncClient(url) as client, client.lock(f"{name}/parent") as handle:
+        async with connect_async(url) as client, client.lock(f"{name}/parent") as handle:
             context = multiprocessing.get_context(method)
             ours, theirs = context.Pipe()
             process = context.Process(target=mp_child, args=(theirs, url, f"{name}/child"))
             process.start()
-            assert await asyncio.to_thread(ours.poll, 30)
+            assert await asyncio.to_thread(ours.poll, 120)
             assert ours.recv() > handle.token
-            await asyncio.to_thread(process.join, 30)
+            await asyncio.to_thread(process.join, 120)
             assert process.exitcode == 0
             handle.check()
 
@@ -262,7 +265,7 @@ WITHOUT_HOOKS = """
 import ctypes, os, sys, threading, time, holdfast
 from holdfast._api.core import Core
 url, name = sys.argv[1:]
-client = holdfast.Client(url, call_timeout=20)
+client = holdfast.Client(url, call_timeout=60)
 handle = client.lock(name).acquire()
 # The engine must wait in a system call, as it does when idle, and not for the GIL or a lock. CPython
 # keeps the record of a lock's waiter on its stack, which a thread of the child would overwrite.
@@ -300,7 +303,7 @@ def test_threads_detect_a_fork_without_hooks_together(url: str, name: str) -> No
 
 
 def test_unused_client_works_in_child(url: str, name: str) -> None:
-    client = Client(url)
+    client = connect(url)
 
     def child() -> None:
         with client.lock(name):
@@ -315,7 +318,7 @@ def test_handle_cannot_be_pickled(url: str, name: str) -> None:
     import pickle
 
     with (
-        Client(url) as client,
+        connect(url) as client,
         client.lock(name) as handle,
         pytest.raises(TypeError, match="belongs to"),
     ):
@@ -325,5 +328,5 @@ def test_handle_cannot_be_pickled(url: str, name: str) -> None:
 def test_server_stop_does_nothing_in_child() -> None:
     with Server() as server:
         assert in_child(server.stop) == "ok"
-        with Client(server.url) as client, client.lock("a") as handle:
+        with connect(server.url) as client, client.lock("a") as handle:
             handle.check()

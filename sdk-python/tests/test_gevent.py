@@ -4,11 +4,13 @@ import pytest
 
 from conftest import run_python
 
+pytestmark = pytest.mark.realtime
+
 PATCH = "from gevent import monkey; monkey.patch_all()\n"
 SETUP = """
 import asyncio, os, sys, time, warnings, gevent, gevent.event, holdfast
 url, name = sys.argv[1].replace("127.0.0.1", "localhost"), sys.argv[2]
-client = holdfast.Client(url, ttl=5)
+client = holdfast.Client(url, ttl=15 if "renewal" in sys.argv[3:] else 600, call_timeout=60)
 lock = client.lock(name)
 lock.acquire().release()
 """
@@ -32,7 +34,7 @@ def nested():
                 return "entered"
         except holdfast.HoldfastError as e:
             return e.reason
-assert gevent.spawn(nested).get(timeout=20) is holdfast.Reason.SELF_DEADLOCK
+assert gevent.spawn(nested).get(timeout=60) is holdfast.Reason.SELF_DEADLOCK
 """,
     "several clients": """
 def use_another():
@@ -70,7 +72,7 @@ warnings.simplefilter("ignore")
 handle = lock.acquire()
 if (pid := os.fork()) == 0:
     assert not handle.held and lock.try_acquire() is None
-    with client.lock(name + "-child", wait=20):
+    with client.lock(name + "-child", wait=60):
         sys.exit()
 assert os.waitpid(pid, 0)[1] == 0
 assert client.get_lock(name).holders and not client.get_lock(name + "-child").holders
@@ -99,7 +101,7 @@ with gevent.Timeout(0.1, False):
 while client.get_lock(name).waiters:
     pass
 handle.release()
-lock.acquire(wait=20).release()
+lock.acquire(wait=60).release()
 """,
     "a group runs its functions as greenlets": """
 holdfast._api.group_member.QUIET_PERIOD = 0.05
@@ -111,7 +113,7 @@ def consume(partition, handle, stop):
     stop.wait()
     running.remove(gevent.getcurrent())
 member = gevent.spawn(client.group(name + "-group", 2).run, consume)
-assert both.wait(20) and all(g.parent is gevent.get_hub() for g in running)
+assert both.wait(60) and all(g.parent is gevent.get_hub() for g in running)
 member.kill()
 assert not running and not client.get_lock(name + "-group").holders
 """,
@@ -119,7 +121,7 @@ assert not running and not client.get_lock(name + "-group").holders
 handle, worker = lock.acquire(), gevent.spawn(time.sleep, 60)
 handle.on_lost(lambda reason: worker.kill())
 client.admin.revoke_grant(handle.ref)
-assert isinstance(worker.get(timeout=20), gevent.GreenletExit)
+assert isinstance(worker.get(timeout=60), gevent.GreenletExit)
 """,
 }
 LATE_PATCH = "warnings.simplefilter('ignore')\n" + PATCH
@@ -136,4 +138,4 @@ def test_greenlets_exclude_each_other(url: str, name: str, setup: str) -> None:
 
 @pytest.mark.parametrize("case", PROGRAMS)
 def test_patched(url: str, name: str, case: str) -> None:
-    run_python(PATCH + SETUP + PROGRAMS[case], url, name)
+    run_python(PATCH + SETUP + PROGRAMS[case], url, name, *case.split())

@@ -8,9 +8,11 @@ from typing import Any
 
 import pytest
 
-from conftest import eventually, fails_with, in_thread, run_python
-from holdfast import AsyncClient, AsyncHandle, Cancel, Client, Handle, Reason
+from conftest import connect_async, eventually, fails_with, in_thread, run_python
+from holdfast import AsyncHandle, Cancel, Client, Handle, Reason
 from holdfast._api import group_member
+
+pytestmark = pytest.mark.realtime
 
 
 @pytest.fixture(autouse=True)
@@ -166,7 +168,7 @@ async def test_async_member_shares_with_a_blocking_one(url: str, other: Client, 
             await asyncio.sleep(0.05)
             held_at_end.append(handle.held)
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         member = asyncio.create_task(client.group(name, 2).run(consume))
         handles = [await started.get(), await started.get()]
         blocking = Consumer(other, name, 2, {})
@@ -205,7 +207,7 @@ async def test_close_that_cancels_its_own_function_leaves(url: str, other: Clien
             await asyncio.sleep(0.05)
             held_at_end.append(handle.held)
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         with fails_with(Reason.CLOSED):
             await client.group(name, 1).run(consume)
     assert (held_at_end, other.get_lock(name).holders_total) == ([True], 0)
@@ -221,8 +223,8 @@ async def test_close_in_a_cancelled_function_does_not_wait_for_the_permit(url: s
         finally:
             await client.close(600)
 
-    client = AsyncClient(url)
+    client = connect_async(url)
     member = asyncio.create_task(client.group(name, 1).run(consume, cancel=leave))
-    done, _ = await asyncio.wait([member], timeout=30)
+    done, _ = await asyncio.wait([member], timeout=120)
     await client.close(release=True)
     assert [task.result() for task in done] == [None]

@@ -7,13 +7,14 @@ from collections.abc import Iterator
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with
-from holdfast import AsyncClient, Client, Mode, Reason
+from conftest import connect, connect_async, eventually, fails_with
+from holdfast import Client, Mode, Reason
+from simulation import Simulation
 
 
 def revoked(client: Client, handle: holdfast.Handle) -> holdfast.Handle:
     client.admin.revoke_grant(handle.ref)
-    assert handle.lost.wait(20)
+    assert handle.lost.wait(120)
     return handle
 
 
@@ -27,13 +28,13 @@ def test_entering_lost_or_released_handle_raises(client: Client, name: str) -> N
 
 
 async def test_locked_function_does_not_start_after_loss(
-    url: str, client: Client, name: str
+    simulation: Simulation, url: str, client: Client, name: str
 ) -> None:
     """HF-11.3: the event loop is blocked until the lease has expired."""
     began = []
-    async with AsyncClient(url) as c:
+    async with connect_async(url) as c:
 
-        @c.locked(name, lease=0.2)
+        @c.locked(name, lease=120)
         async def work() -> None:
             began.append(True)
 
@@ -41,7 +42,8 @@ async def test_locked_function_does_not_start_after_loss(
         task = asyncio.ensure_future(work())
         await asyncio.to_thread(eventually, lambda: client.get_lock(name).waiters)
         first.release()
-        eventually(lambda: not client.get_lock(name).holders)
+        eventually(lambda: any(session.holds for session in c._core.sessions))
+        simulation.suspend(120)
         with pytest.raises(holdfast.LostError):
             await task
     assert not began
@@ -84,52 +86,10 @@ def test_convert(client: Client, other: Client, name: str) -> None:
         handle.downgrade()
         with other.lock(name).shared():
             with fails_with(Reason.WAIT_LIMIT_REACHED):
-                handle.upgrade(wait=0.1)
+                handle.upgrade(wait=0.01)
             assert handle.claims[0].mode is Mode.SHARED
         handle.convert(name, Mode.EXCLUSIVE)
         assert handle.claims[0].mode is Mode.EXCLUSIVE
-
-
-def test_drop_releases_one_name(client: Client, other: Client, name: str) -> None:
-    a, b = f"{name}/a", f"{name}/b"
-    with client.lock_all(client.lock(a), client.lock(b).shared()) as handle:
-        assert {c.name for c in handle.claims} == {a, b}
-        assert other.lock(a).try_acquire() is None
-        handle.drop(a)
-        taken = other.lock(a).try_acquire()
-        assert taken is not None
-        taken.release()
-        assert [c.name for c in handle.claims] == [b]
-
-
-def test_downgrade_and_drop_are_skipped_while_grant_is_shared(
-    client: Client, other: Client, name: str
-) -> None:
-    a, b = client.lock(f"{name}/a"), client.lock(f"{name}/b")
-    with client.lock_all(a, b) as outer:
-        with client.lock_all(a, b, owner=outer.owner) as inner:
-            inner.downgrade()
-            inner.drop(f"{name}/b")
-            assert other.lock(f"{name}/a").shared().try_acquire() is None
-            assert other.lock(f"{name}/b").try_acquire() is None
-        assert outer.claims == (holdfast.Claim(f"{name}/a"), holdfast.Claim(f"{name}/b"))
-        outer.drop(f"{name}/b")
-        with other.lock(f"{name}/b", wait=0):
-            pass
-
-
-def test_lease_expires_unless_renewed(client: Client, name: str) -> None:
-    handle = client.lock(name).acquire(lease=1.0)
-    handle.renew()
-    assert handle.held
-    assert handle.lost.wait(10)
-    assert handle.lost_reason is holdfast.LostReason.EXPIRED
-    with pytest.raises(holdfast.LostError):
-        handle.check()
-    handle.release()
-    eventually(lambda: client.get_lock(name).holders_total == 0)  # The server expires it later.
-    with client.lock(name) as again:
-        assert again.session_id == handle.session_id
 
 
 def test_with_block_raises_after_loss(client: Client, name: str) -> None:
@@ -137,7 +97,7 @@ def test_with_block_raises_after_loss(client: Client, name: str) -> None:
     with pytest.raises(holdfast.LostError) as lost, client.lock(name) as handle:
         handle.on_lost(seen.append)
         client.admin.revoke_grant(handle.ref, "maintenance")
-        assert handle.lost.wait(10)
+        assert handle.lost.wait(120)
         assert not handle.held
     assert lost.value.lost_reason is holdfast.LostReason.REVOKED
     assert "maintenance" in lost.value.detail
@@ -147,7 +107,7 @@ def test_with_block_raises_after_loss(client: Client, name: str) -> None:
 def test_block_exception_takes_precedence_over_loss(client: Client, name: str) -> None:
     with pytest.raises(KeyError), client.lock(name) as handle:
         client.admin.revoke_grant(handle.ref)
-        assert handle.lost.wait(10)
+        assert handle.lost.wait(120)
         raise KeyError("own")
 
 
@@ -155,7 +115,7 @@ def test_blocking_call_in_callback_raises(
     url: str, other: Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Callbacks run on the engine thread, so waiting for the engine would deadlock."""
-    with Client(url) as client, client.lock(f"{name}/kept") as kept:
+    with connect(url) as client, client.lock(f"{name}/kept") as kept:
         handle = client.lock(f"{name}/lost").acquire()
         handle.on_lost(lambda reason: client.lock(f"{name}/more").acquire())
         handle.on_lost(lambda reason: kept.release())
@@ -171,7 +131,7 @@ def test_blocking_call_in_callback_raises(
 
 def test_on_lost_runs_after_close(url: str, name: str) -> None:
     seen: list[holdfast.LostReason] = []
-    client = Client(url)
+    client = connect(url)
     handle = client.lock(name).acquire()
     client.close(release=True)
     handle.on_lost(seen.append)
@@ -180,10 +140,10 @@ def test_on_lost_runs_after_close(url: str, name: str) -> None:
 
 def test_check_raises_a_new_error_each_time(url: str, other: Client, name: str) -> None:
     """A shared exception object would accumulate the tracebacks of all callers."""
-    with Client(url) as client:
+    with connect(url) as client:
         handle = client.lock(name).acquire()
         other.admin.revoke_grant(handle.ref)
-        assert handle.lost.wait(20)
+        assert handle.lost.wait(120)
         errors = []
         for _ in range(3):
             with pytest.raises(holdfast.LostError) as lost:

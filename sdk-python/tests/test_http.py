@@ -17,6 +17,7 @@ from holdfast._transport import endpoint
 from holdfast._transport.call import CallPolicy
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.errors import ConnectError, translate_error
+from network import Network
 from nodes import TransportHarness
 
 
@@ -56,7 +57,7 @@ RESPONSES = {
 
 
 @pytest.mark.parametrize("case", RESPONSES)
-async def test_response_of_a_server_that_then_closes(case: str) -> None:
+async def test_response_of_a_server_that_then_closes(network: Network, case: str) -> None:
     """The second call must notice that the first one's connection is closed."""
     response, reason = RESPONSES[case]
     closed = asyncio.Event()
@@ -69,19 +70,19 @@ async def test_response_of_a_server_that_then_closes(case: str) -> None:
             await writer.wait_closed()
         closed.set()
 
-    async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
-        stubs = endpoint.Stubs(f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}", Credentials())
-        for _ in range(2):
-            closed.clear()
-            try:
-                result = (await stubs.lock.get_lock(lock_pb.GetLockRequest())).lock.name
-            except (ConnectError, OSError) as e:
-                result = translate_error(e).reason
-            assert result == (reason or "a")
-            await closed.wait()
-        stubs.http.close()
+    stubs = endpoint.Stubs(network.listen(serve), Credentials())
+    for _ in range(2):
+        closed.clear()
+        try:
+            result = (await stubs.lock.get_lock(lock_pb.GetLockRequest())).lock.name
+        except (ConnectError, OSError) as e:
+            result = translate_error(e).reason
+        assert result == (reason or "a")
+        await closed.wait()
+    stubs.http.close()
 
 
+@pytest.mark.realtime
 async def test_context_that_verifies_in_do_handshake_can_refuse_a_server(tmp_path: Path) -> None:
     """HF-11.11. On macOS and Windows, truststore verifies there instead of in OpenSSL."""
 
@@ -127,7 +128,7 @@ async def test_connection_is_reused(env: TransportHarness) -> None:
     assert env.nodes[0].connections <= 5  # one per call in flight
 
 
-async def test_unread_stream_applies_backpressure(env: TransportHarness) -> None:
+async def test_unread_stream_applies_backpressure(network: Network, env: TransportHarness) -> None:
     blocked = asyncio.Event()
     event = lock_pb.WatchLocksResponse(
         detail="x" * 60_000, cluster=types_pb.ClusterRef(cluster_id="c", epoch=1)
@@ -146,11 +147,11 @@ async def test_unread_stream_applies_backpressure(env: TransportHarness) -> None
                 await with_timeout(writer.drain(), 3.0)
             except TimeoutError:
                 blocked.set()
+            except ConnectionError:
                 break
         writer.close()
 
-    server = await asyncio.start_server(serve, "127.0.0.1", 0)
-    transport = env.new_transport([f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"])
+    transport = env.new_transport([network.listen(serve)])
     request = lock_pb.WatchLocksRequest()
     async with contextlib.aclosing(
         transport.stream(lambda stubs: stubs.lock.watch_locks(request))
@@ -160,7 +161,6 @@ async def test_unread_stream_applies_backpressure(env: TransportHarness) -> None
         for _ in range(10):
             assert (await events.__anext__()).detail  # Reading resumes.
     transport.close()
-    server.close()
 
 
 async def wait_for_event(event: asyncio.Event) -> None:
@@ -178,7 +178,9 @@ async def test_dns_works_after_main_thread_returns(
     env.transport.close()
 
 
-async def test_cancel_closes_connection_shared_with_forked_child(env: TransportHarness) -> None:
+async def test_cancel_closes_connection_shared_with_forked_child(
+    network: Network, env: TransportHarness
+) -> None:
     """The server cancels a detached wait only when its connection closes."""
     closed = asyncio.Event()
 
@@ -189,14 +191,13 @@ async def test_cancel_closes_connection_shared_with_forked_child(env: TransportH
         raise ConnectionError
 
     readers: list[asyncio.StreamReader] = []
-    serve = env.nodes[0]._serve
+    serve = env.nodes[0].serve
 
     async def keep(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         readers.append(reader)
         await serve(reader, writer)
 
-    server = await asyncio.start_server(keep, "127.0.0.1", 0)
-    env.transport = env.new_transport([f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"])
+    env.transport = env.new_transport([network.listen(keep)])
     env.nodes[0].handler = wait
     waiting = asyncio.create_task(env.get(CallPolicy(timeout=0)))
     await env.nodes[0].received.wait()
@@ -206,4 +207,3 @@ async def test_cancel_closes_connection_shared_with_forked_child(env: TransportH
     waiting.cancel()
     await with_timeout(wait_for_event(closed), 20)
     os.close(child_fd)
-    server.close()

@@ -16,8 +16,9 @@ from opentelemetry.trace import INVALID_SPAN_CONTEXT
 
 import fakes
 import holdfast
-from conftest import eventually, fails_with
+from conftest import connect, connect_async, eventually, fails_with
 from holdfast import Client, Mode, Reason
+from holdfast._session.session import Session
 
 # An interrupt can arrive between creating a coroutine and starting it.
 pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited:RuntimeWarning")
@@ -84,6 +85,12 @@ def at_every_line(
         verify(i.where)
 
 
+def adopt_batch(session: Session) -> None:
+    """Hand an interrupted batch to the engine, without waiting for the timer that does so."""
+    if (batch := session.direct.batch) is not None:
+        session.engine.call_soon(session.direct._adopt, batch)
+
+
 async def test_interrupted_check_still_signals_loss() -> None:
     """HF-11.3."""
     for nth in itertools.count(1):
@@ -105,17 +112,15 @@ async def test_interrupted_check_still_signals_loss() -> None:
 
 
 @pytest.mark.e2e
-@pytest.mark.usefixtures("always_direct")
 def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
-    with Client(url) as client:
+    with connect(url) as client:
 
         def hold() -> None:
-            with client.lock(name, wait=30) as handle:
+            with client.lock(name, wait=120) as handle:
                 handle.check()
 
         def verify(where: str) -> None:
-            if (batch := session.direct.batch) is not None:
-                session.engine.call_soon(session.direct._adopt, batch)  # Skips the long timer.
+            adopt_batch(session)
             try:
                 eventually(lambda: not (session.batcher.unfinished or session.batcher.in_flight))
                 eventually(lambda: other.get_lock(name).holders_total == 0)
@@ -130,7 +135,6 @@ def test_hold_interrupted_at_every_line(url: str, other: Client, name: str) -> N
 
 @pytest.mark.e2e
 @pytest.mark.parametrize("path", ["hit", "miss", "inner use"])
-@pytest.mark.usefixtures("always_direct")
 def test_cached_lock_interrupted_at_every_line(
     caching: Client, other: Client, name: str, path: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,10 +157,9 @@ def test_cached_lock_interrupted_at_every_line(
 
     def verify(where: str) -> None:
         nonlocal lock
-        if (batch := session.direct.batch) is not None:
-            session.engine.call_soon(session.direct._adopt, batch)  # Skips the long timer.
+        adopt_batch(session)
         try:
-            other.lock(name).acquire(wait=20).release()
+            other.lock(name).acquire(wait=120).release()
             eventually(lambda: not (session.holds or session.cache._keys))
         except AssertionError, holdfast.HoldfastError:
             pytest.fail(f"held or busy after an interrupt at {where}")
@@ -171,25 +174,27 @@ def test_cached_lock_interrupted_at_every_line(
 @pytest.mark.e2e
 def test_locked_interrupted_at_every_line(url: str, other: Client, name: str, calls: bool) -> None:
     """An interrupt may also come before the first line of `__exit__`."""
-    with Client(url) as client:
+    with connect(url) as client:
 
         @client.locked(name)
         def work() -> None:
             pass
 
         def verify(where: str) -> None:
+            adopt_batch(session)
             try:
                 eventually(lambda: other.get_lock(name).holders_total == 0)
             except AssertionError:
                 pytest.fail(f"held after an interrupt at {where}")
 
         work()
+        (session,) = client._core.sessions
         at_every_line(work, verify, calls=calls)
 
 
 def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     """Only the interrupted handle is released."""
-    with Client(url) as client, client.lock(name) as outer:
+    with connect(url) as client, client.lock(name) as outer:
 
         def reenter() -> None:
             with client.lock(name, owner=outer.owner):
@@ -206,7 +211,7 @@ def test_reentry_interrupted_at_every_line(url: str, other: Client, name: str) -
 @pytest.mark.e2e
 def test_conversion_interrupted_at_every_line(url: str, other: Client, name: str) -> None:
     """Rolling back an interrupted upgrade must not affect later conversions or acquires."""
-    with Client(url) as client, client.lock(name).shared() as handle:
+    with connect(url) as client, client.lock(name).shared() as handle:
 
         def verify(where: str) -> None:
             with client.lock(name, owner=handle.owner):
@@ -241,9 +246,10 @@ def ctrl_c() -> Iterator[None]:
     signal.signal(signal.SIGINT, before)
 
 
+@pytest.mark.realtime
 @pytest.mark.usefixtures("ctrl_c")
 def test_ctrl_c_ends_a_wait(url: str, other: Client, name: str) -> None:
-    with Client(url) as client, other.lock(name):
+    with connect(url) as client, other.lock(name):
         sender = interrupt_when(lambda: other.get_lock(name).waiters_total == 1)
         with pytest.raises(KeyboardInterrupt):
             client.lock(name).acquire()
@@ -254,11 +260,12 @@ def test_ctrl_c_ends_a_wait(url: str, other: Client, name: str) -> None:
     assert other.get_lock(name).holders_total == 0
 
 
+@pytest.mark.realtime
 def test_close_does_not_deadlock_while_session_lock_is_held(
     url: str, other: Client, name: str
 ) -> None:
     """A signal handler may run while its thread holds the lock that the engine needs."""
-    client = Client(url)
+    client = connect(url)
     first, second = client.lock(f"{name}/1").acquire(), client.lock(f"{name}/2").acquire()
 
     def interrupted() -> None:
@@ -268,15 +275,16 @@ def test_close_does_not_deadlock_while_session_lock_is_held(
 
     thread = threading.Thread(target=interrupted, daemon=True)
     thread.start()
-    thread.join(5)
+    thread.join(120)
     assert not thread.is_alive()
     eventually(lambda: other.get_lock(name).holders_total == 0)
     assert client._core._engine is not None
     client._core._engine.join()
 
 
+@pytest.mark.realtime
 def test_signal_handler_may_use_the_client(url: str, other: Client, name: str) -> None:
-    client = Client(url)
+    client = connect(url)
     first = client.lock(f"first/{name}").acquire()
 
     def end(*_: object) -> None:
@@ -316,7 +324,7 @@ async def test_failing_tracer_leaks_no_lock(
     url: str, other: Client, name: str, asynchronous: bool
 ) -> None:
     tracer = Failing()
-    client = (holdfast.AsyncClient if asynchronous else Client)(url, tracer_provider=tracer)
+    client = (connect_async if asynchronous else connect)(url, tracer_provider=tracer)
     for nth in itertools.count(1):
         tracer.remaining = nth
         with contextlib.suppress(ZeroDivisionError):
@@ -333,6 +341,7 @@ async def test_failing_tracer_leaks_no_lock(
     await client.close() if asynchronous else client.close()
 
 
+@pytest.mark.realtime
 def test_exception_from_a_signal_handler_ends_a_wait(
     client: Client, other: Client, name: str
 ) -> None:

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from conftest import eventually, fails_with, in_thread, run_python, waiters
-from holdfast import AsyncClient, AsyncHandle, Cancel, Client, Handle, Reason
+from conftest import connect_async, eventually, fails_with, in_thread, run_python, waiters
+from holdfast import AsyncHandle, Cancel, Client, Handle, Reason
 from holdfast._api import terms
 from holdfast._errors import error
 
@@ -21,7 +21,7 @@ def test_campaigns_again_after_a_loss(client: Client, name: str) -> None:
             assert inner.token == handle.token
         if len(tokens) < 3:
             client.admin.revoke_grant(handle.ref)
-            assert stop.wait(20)
+            assert stop.wait(120)
         if len(tokens) == 2:
             raise ValueError("only logged")
         return election.leader().value
@@ -91,6 +91,7 @@ def test_lazy_work_is_refused(client: Client, name: str) -> None:
     assert client.election(name).leader() is None
 
 
+@pytest.mark.realtime
 @pytest.mark.filterwarnings("ignore:.*multi-threaded.*:DeprecationWarning")
 def test_forked_child_does_not_campaign(client: Client, name: str) -> None:
     parent, status = os.getpid(), 1
@@ -100,7 +101,7 @@ def test_forked_child_does_not_campaign(client: Client, name: str) -> None:
         return child and os.waitpid(child, 0)[1]
 
     try:
-        assert client.election(name).lead("me", serve, wait=5) == 0
+        assert client.election(name).lead("me", serve, wait=120) == 0
     except Exception as e:
         if os.getpid() == parent:
             raise
@@ -123,7 +124,7 @@ async def test_task_finishes_before_the_release(url: str, name: str, end: str) -
             await asyncio.sleep(0.05)
             held_at_end.append(handle.held)
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         lead = asyncio.create_task(client.election(name).lead("me", serve))
         await client.admin.revoke_grant((await started.get()).ref)
         second = await started.get()
@@ -138,6 +139,7 @@ async def test_task_finishes_before_the_release(url: str, name: str, end: str) -
         assert (held_at_end, second.released) == ([False, True], True)
 
 
+@pytest.mark.realtime
 def test_end_of_asyncio_run_lets_the_cleanup_finish(url: str, other: Client, name: str) -> None:
     program = """
 import asyncio, sys, holdfast
@@ -172,7 +174,7 @@ async def test_stop_is_not_lost_in_a_timeout_of_the_function(url: str, name: str
                 timed_out.set()
                 await asyncio.Event().wait()
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         lead = asyncio.create_task(client.election(name).lead("me", serve))
         await timed_out.wait()
         lead.cancel()
@@ -195,6 +197,7 @@ def test_close_in_the_function_announces_no_campaign(
     assert ("only logged" in caplog.text) == fails
 
 
+@pytest.mark.realtime
 def test_signal_handler_resigns_with_cancel(url: str, other: Client, name: str) -> None:
     program = """
 import signal, sys, holdfast

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import time
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
@@ -11,6 +10,7 @@ from holdfast import Client
 from holdfast._api.detached import CONTROL, WAIT
 from holdfast._api.reads import Watcher
 from holdfast._gen.holdfast.v1.lock_pb import GetLockRequest, GetLockResponse
+from holdfast._runtime import clock
 from holdfast._runtime.engine import AsyncWait
 from holdfast._transport import http
 from holdfast._transport.call import READ, CallPolicy
@@ -24,7 +24,7 @@ from nodes import FakeNode
 def new_transport(url: str) -> Transport:
     return Transport(
         [url],
-        clock=time.monotonic_ns,
+        clock=clock.boottime_ns,
         log=logging.getLogger(),
         follow=True,
         credentials=Credentials(),
@@ -138,21 +138,19 @@ async def test_cancelled_waiter_passes_permit_on() -> None:
 
 
 @pytest.mark.parametrize(
-    ("trim_delay", "kept"), [(3600, MAX_CONCURRENT_CALLS), (0, http.MAX_IDLE_CONNECTIONS)]
+    ("pause", "kept"), [(0.999, MAX_CONCURRENT_CALLS), (1.001, http.MAX_IDLE_CONNECTIONS)]
 )
 async def test_burst_connections_are_kept_until_trimmed(
-    monkeypatch: pytest.MonkeyPatch, trim_delay: int, kept: int
+    node: FakeNode, pause: float, kept: int
 ) -> None:
-    monkeypatch.setattr(http, "IDLE_TRIM_DELAY", trim_delay)
-    node, request = FakeNode(), GetLockRequest()
-    transport = new_transport(await node.start())
+    request = GetLockRequest()
+    transport = new_transport(node.url)
     for _ in range(2):
         reads = (
             transport.call_with_retry(READ, lambda stubs: stubs.lock.get_lock(request))
             for _ in range(MAX_CONCURRENT_CALLS)
         )
         await asyncio.gather(*reads)
-        await FakeCalls().counts_per_tick()
+        await asyncio.sleep(pause * http.IDLE_TRIM_DELAY)
     transport.close()
-    await node.stop()
     assert node.connections == 2 * MAX_CONCURRENT_CALLS - kept

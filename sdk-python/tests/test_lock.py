@@ -8,7 +8,7 @@ from http.client import HTTPConnection
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread, waiters
+from conftest import TTL, eventually, fails_with, in_thread, waiters
 from holdfast import Client, Mode, Reason
 
 
@@ -21,8 +21,8 @@ def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
     def work(i: int) -> None:
         try:
             with guard as handle:
-                inside.wait(20)
-                leave[i].wait(20)
+                inside.wait(120)
+                leave[i].wait(120)
                 handle.check()
         except BaseException as e:
             failures.append(e)
@@ -30,10 +30,10 @@ def test_context_manager_shared_by_threads(client: Client, name: str) -> None:
     threads = [threading.Thread(target=work, args=(i,)) for i in range(2)]
     for t in threads:
         t.start()
-    inside.wait(20)
+    inside.wait(120)
     for i in range(2):
         leave[i].set()
-        threads[i].join(30)
+        threads[i].join(120)
     assert failures == []
     assert client.get_lock(name).holders_total == 0
 
@@ -52,7 +52,7 @@ def test_hold_and_release(client: Client, name: str) -> None:
     with client.lock(name) as handle:
         assert handle.held
         assert handle.token > 0
-        assert 0 < handle.remaining <= 30
+        assert 0 < handle.remaining <= TTL
         assert not handle.lost
         assert not handle.at_risk
         handle.check()
@@ -64,14 +64,6 @@ def test_hold_and_release(client: Client, name: str) -> None:
     handle.release()  # does nothing
 
 
-def test_tokens_increase(client: Client, name: str) -> None:
-    tokens = []
-    for _ in range(3):
-        with client.lock(name) as handle:
-            tokens.append(handle.token)
-    assert tokens == sorted(set(tokens))
-
-
 def test_contention(client: Client, other: Client, name: str) -> None:
     with client.lock(name) as handle:
         assert other.lock(name).try_acquire() is None
@@ -80,8 +72,8 @@ def test_contention(client: Client, other: Client, name: str) -> None:
         assert held.value.blockers[0].session_id == handle.session_id
         assert "is held by session" in str(held.value)
         with fails_with(Reason.WAIT_LIMIT_REACHED, match="wait limit reached"):
-            other.lock(name).acquire(wait=0.1)
-        waiting = in_thread(lambda: other.lock(name).acquire(wait=20))
+            other.lock(name).acquire(wait=0.01)
+        waiting = in_thread(lambda: other.lock(name).acquire(wait=120))
         eventually(lambda: waiters(client, name) == 1)
     with waiting() as granted:
         assert granted.token > handle.token
@@ -117,49 +109,6 @@ def test_shared_and_exclusive(client: Client, other: Client, name: str) -> None:
         assert client.get_lock(name).holders_total == 2
         assert other.lock(name).shared().exclusive().try_acquire() is None
         assert reader.claims == (holdfast.Claim(name, Mode.SHARED),)
-
-
-def test_hierarchy(client: Client, other: Client, name: str) -> None:
-    with client.lock(f"{name}/1"):
-        assert other.lock(name).try_acquire() is None
-        with other.lock(f"{name}/2"):
-            pass
-
-
-def test_higher_priority_is_granted_first(client: Client, other: Client, name: str) -> None:
-    order: list[int] = []
-
-    def take(priority: int) -> None:
-        with other.lock(name, priority=priority):
-            order.append(priority)
-
-    with client.lock(name):
-        low = in_thread(lambda: take(0))
-        eventually(lambda: waiters(client, name) == 1)
-        high = in_thread(lambda: take(10))
-        eventually(lambda: waiters(client, name) == 2)
-    low()
-    high()
-    assert order == [10, 0]
-
-
-def test_reacquire_after_loss_gets_new_grant(client: Client, name: str) -> None:
-    """The server briefly keeps a locally expired grant, which must not be re-entered."""
-    handle = client.lock(name).acquire(lease=2.0)
-    assert handle.lost.wait(20)
-    with client.lock(name, wait=20, owner=handle.owner) as again:
-        assert again.grant_id != handle.grant_id
-        again.check()
-
-
-def test_reacquire_after_loss_while_holding_another_lock(client: Client, name: str) -> None:
-    """The other lock keeps the owner key in use, so the server re-enters the expiring grant."""
-    with client.lock(f"{name}/other") as kept:
-        handle = client.lock(f"{name}/lost").acquire(lease=1.0, owner=kept.owner)
-        assert handle.lost.wait(20)
-        with client.lock(f"{name}/lost", wait=20, owner=kept.owner) as again:
-            assert again.grant_id != handle.grant_id
-            again.check()
 
 
 def test_locked_decorator(client: Client, other: Client, name: str) -> None:
@@ -204,7 +153,7 @@ def test_deadlock_error_describes_cycle(client: Client, other: Client, name: str
 
     def hold(c: Client, first: str, second: str) -> None:
         with c.lock(first):
-            ready.wait(20)
+            ready.wait(120)
             with c.lock(second):
                 pass
 

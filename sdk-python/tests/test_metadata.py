@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from holdfast import Client
+from conftest import TTL, connect
 from holdfast._api.metadata import client_metadata
 
 
@@ -31,10 +31,10 @@ def test_default_names_the_program(monkeypatch, main, program) -> None:
 @pytest.mark.parametrize("options", [{}, {"metadata": ""}, {"metadata": "mine"}])
 def test_sessions_and_detached_grants_carry_the_metadata(url: str, name: str, options) -> None:
     expected = options.get("metadata", client_metadata(None))
-    with Client(url, **options) as client:
+    with connect(url, **options) as client:
         with client.lock(name):
             assert client.get_lock(name).holders[0].session_metadata == expected
         for nonce, metadata in [("", expected), (name, "")]:
-            grant = client.acquire_detached(name, nonce=nonce)
+            grant = client.acquire_detached(name, nonce=nonce, ttl=TTL)
             assert client.get_lock(name).holders[0].metadata == metadata
             client.release_detached(grant.ref)

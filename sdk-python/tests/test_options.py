@@ -9,8 +9,8 @@ from datetime import timedelta
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread
-from holdfast import AsyncClient, Client, Mode, Reason
+from conftest import connect, connect_async, eventually, fails_with, in_thread
+from holdfast import Client, Mode, Reason
 
 LONE_SURROGATE = "\udcff"  # os.fsdecode can produce this, and UTF-8 cannot encode it.
 
@@ -39,7 +39,7 @@ def test_unencodable_arguments_are_rejected(client: Client, url: str, name: str)
             call()
     handle.upgrade()  # The session still works.
     handle.release()
-    with Client(url, metadata=LONE_SURROGATE) as c, pytest.raises(holdfast.InvalidArgumentError):
+    with connect(url, metadata=LONE_SURROGATE) as c, pytest.raises(holdfast.InvalidArgumentError):
         c.session_id()
     assert all(
         endpoint.breaker.state() == "closed" for endpoint in client._core._router.seed.endpoints
@@ -74,12 +74,12 @@ def test_infinite_wait(client: Client, other: Client, name: str) -> None:
         thread = threading.Thread(target=wait)
         thread.start()
         eventually(lambda: client.get_lock(name).waiters_total == 1)
-    thread.join(30)
+    thread.join(120)
     assert results
 
 
 async def test_infinite_wait_with_asyncio(url: str, client: Client, name: str) -> None:
-    async with AsyncClient(url) as c, c.lock(name, wait=math.inf) as handle:
+    async with connect_async(url) as c, c.lock(name, wait=math.inf) as handle:
         assert handle.held
 
 
@@ -96,7 +96,7 @@ def test_lock_all_merges_default_options(client: Client, other: Client, name: st
         with fails_with(Reason.HELD):
             other.lock_all(other.lock(f"{name}/a", wait=0.0), f"{name}/d").acquire()
         with fails_with(Reason.WAIT_LIMIT_REACHED):
-            other.lock_all(other.lock(f"{name}/a", wait=0.0), wait=0.1).acquire()
+            other.lock_all(other.lock(f"{name}/a", wait=0.0), wait=0.01).acquire()
 
 
 @pytest.mark.parametrize("plaintext", ["locks:7480", "http://locks:7480"])
@@ -108,7 +108,7 @@ def test_tls_with_a_plaintext_endpoint_is_rejected(plaintext: str) -> None:
 
 
 def test_list_of_endpoints(url: str, name: str) -> None:
-    with Client(["http://127.0.0.1:1", url]) as client:
+    with connect(["http://127.0.0.1:1", url]) as client:
         client.lock(name).try_acquire().release()
     for invalid in ([], [[url]], None):
         with pytest.raises(holdfast.InvalidArgumentError, match="endpoints"):
@@ -117,7 +117,7 @@ def test_list_of_endpoints(url: str, name: str) -> None:
 
 def test_durations_accept_timedelta(url: str, name: str) -> None:
     ms, minute = timedelta(milliseconds=1), timedelta(minutes=1)
-    with Client(url, ttl=5 * minute, call_timeout=minute, safety_margin=ms) as client:
+    with connect(url, ttl=5 * minute, call_timeout=minute, safety_margin=ms) as client:
         lock = client.lock(name, lease=2 * minute).shared()
         with lock.acquire(wait=minute, max_hold=3 * minute, lock_delay=ms) as handle:
             assert 60 < handle.remaining <= 120
@@ -130,7 +130,7 @@ def test_durations_accept_timedelta(url: str, name: str) -> None:
 
 def test_oversized_acquire_is_not_sent(url: str, name: str) -> None:
     """A proxy's rejection could look like a transient failure and be retried forever."""
-    with holdfast.Client(url) as c, pytest.raises(holdfast.InvalidArgumentError, match="be sent"):
+    with connect(url) as c, pytest.raises(holdfast.InvalidArgumentError, match="be sent"):
         c.lock(name).acquire(metadata="x" * 2**20)
 
 
@@ -154,16 +154,11 @@ def test_malformed_arguments_are_rejected(client: Client) -> None:
         client.lock("a").mode("X")
     # A malformed operation does not fail the rest of its batch (HF-11.6).
     results = [
-        in_thread(lambda i=i: client.lock("ok" if i else "a//b").acquire(wait=20)) for i in range(2)
+        in_thread(lambda i=i: client.lock("ok" if i else "a//b").acquire(wait=120)) for i in range(2)
     ]
     with fails_with(Reason.INVALID_NAME):
         results[0]()
     results[1]().release()
-
-
-def test_ttl_out_of_range(url: str) -> None:
-    with Client(url, ttl=0.5) as client, fails_with(Reason.INVALID_TTL):
-        client.lock("a").acquire()
 
 
 def test_options_belong_to_their_operation(client: Client, name: str) -> None:

@@ -24,6 +24,7 @@ from fakes import (
 )
 from holdfast._errors import Reason, error, has_reason
 from holdfast._gen.holdfast.v1 import lock_pb, session_pb, types_pb
+from holdfast._session.orphans import SCAN_INTERVAL
 from holdfast._session.state import HandleState
 
 RELEASED = ("release", lock_pb.ReleaseResponse())
@@ -87,7 +88,6 @@ async def test_stale_wait_becomes_orphan_when_streams_fail(
 ) -> None:
     """HF-11.6: after ten failed streams, the grant is released as an orphan."""
     monkeypatch.setattr("holdfast._session.events.retry_delay", lambda failures, e: 0.0)
-    monkeypatch.setattr("holdfast._session.orphans.SCAN_INTERVAL", 0.0)
     env = SessionHarness()
     restart_stream(env, 5)
     op = env.submit(wait=None)
@@ -114,6 +114,7 @@ async def test_stale_wait_becomes_orphan_when_streams_fail(
         tries.release()
         await (run_ready_tasks() if abandoned else respond_with(env, STALE))
     listening.cancel()
+    await asyncio.sleep(SCAN_INTERVAL)
     await run_ready_tasks()
     assert has_reason(op.error, Reason.STALE_REQUEST)
     assert released_grants(env) == [1]

@@ -10,10 +10,10 @@ from nodes import FakeNode, reject_with
 
 @pytest.mark.parametrize("wait", [0, 0.001, 1.5])
 async def test_refused_session_fails_with_rate_limited(
-    node: tuple[FakeNode, str], wait: float
+    node: FakeNode, wait: float
 ) -> None:
-    node[0].handler = reject_with(ErrorReason.RATE_LIMITED, retry_after=20)
-    async with AsyncClient(node[1], call_timeout=1) as client:
+    node.handler = reject_with(ErrorReason.RATE_LIMITED, retry_after=20)
+    async with AsyncClient(node.url, call_timeout=1) as client:
         with fails_with(Reason.RATE_LIMITED):
             await client.lock("a").acquire(wait=wait)
-    assert node[0].calls == 1
+    assert node.calls == 1

@@ -46,7 +46,7 @@ def run(*command: object, cwd: Path) -> str:
     return done.stdout
 
 
-@pytest.mark.e2e
+@pytest.mark.realtime
 def test_wheel_in_a_clean_environment(url: str, name: str, tmp_path: Path) -> None:
     python, pins = sys.executable, SDK / "requirements-dev.txt"
     run(python, "-m", "build", "--sdist", "--no-isolation", "-o", tmp_path, SDK, cwd=tmp_path)

@@ -5,54 +5,41 @@ from collections.abc import Iterator
 
 import pytest
 
-from conftest import eventually, fails_with, in_thread, local_waiters, waiters
+from conftest import TTL, connect, eventually, fails_with, in_thread, local_waiters, waiters
 from holdfast import Client, Reason
-from holdfast._runtime.clock import boottime_ns
 from holdfast._session.events import EventListener
 from holdfast._session.session import Session
-
-
-class Clock:
-    skipped = 0
-
-    def __call__(self) -> int:
-        return boottime_ns() + self.skipped
+from simulation import Simulation
 
 
 @pytest.fixture
-def clock() -> Clock:
-    return Clock()
-
-
-@pytest.fixture
-def frozen(url: str, clock: Clock, monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
+def frozen(url: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
     """A client whose background tasks have not run since it was thawed."""
     monkeypatch.setattr(Session, "check_deadlines", lambda _: None)
     monkeypatch.setattr(EventListener, "run", lambda _: asyncio.sleep(3600))
-    monkeypatch.setattr("holdfast._runtime.clock.boottime_ns", clock)
-    client = Client(url, ttl=600)
+    client = connect(url)
     yield client
     client.close(release=True)
 
 
-@pytest.mark.parametrize("wait", [0, 20, None])
+@pytest.mark.parametrize("wait", [0, 120, None])
 @pytest.mark.parametrize("noticed_by", ["clock", "response"])
 def test_acquire_opens_a_new_session(
-    frozen: Client, other: Client, clock: Clock, name: str, noticed_by: str, wait: float | None
+    frozen: Client, other: Client, simulation: Simulation, name: str, noticed_by: str, wait: float | None
 ) -> None:
     for _ in range(2):
         before = frozen.session_id()
         if noticed_by == "clock":
-            clock.skipped += 601 * 10**9
+            simulation.suspend(TTL + 1)
         else:
             other.admin.revoke_session(before)
         with frozen.lock(name, wait=wait) as handle:
             assert handle.session_id != before
 
 
-def test_acquire_under_a_lost_handle_fails(frozen: Client, clock: Clock, name: str) -> None:
+def test_acquire_under_a_lost_handle_fails(frozen: Client, simulation: Simulation, name: str) -> None:
     with fails_with(Reason.LOST), frozen.lock(name) as outer:
-        clock.skipped += 601 * 10**9
+        simulation.suspend(TTL + 1)
         with fails_with(Reason.LOST):
             frozen.lock(f"{name}-inside").acquire()
         frozen.lock(f"{name}-background").acquire(background=True).release()
@@ -66,7 +53,6 @@ def test_acquire_fails_if_its_session_held_locks(frozen: Client, other: Client, 
         frozen.lock(f"{name}-next").acquire()
 
 
-@pytest.mark.usefixtures("unhurried_cache")
 def test_local_waiters_follow_to_the_new_session(frozen: Client, other: Client, name: str) -> None:
     before, lock = frozen.session_id(), frozen.lock(name, cached=True)
     (session,) = frozen._core.sessions
@@ -86,7 +72,6 @@ def test_local_waiters_follow_to_the_new_session(frozen: Client, other: Client, 
     assert before not in [result() for result in results]
 
 
-@pytest.mark.usefixtures("unhurried_cache")
 def test_local_waiters_fail_with_a_queued_request(client: Client, other: Client, name: str) -> None:
     with other.lock(name):
         results = [in_thread(client.lock(name, cached=True).acquire) for _ in range(2)]

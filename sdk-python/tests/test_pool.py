@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from conftest import eventually, fails_with
-from holdfast import AsyncClient, Client, LostError, Reason, _protoconv
+from conftest import TTL, connect_async, eventually, fails_with
+from holdfast import Client, LostError, Reason, _protoconv
 from holdfast._api import detached
 from holdfast._session import requests
 
@@ -17,7 +17,7 @@ def test_slots_are_preferred_and_then_lowest(client: Client, name: str) -> None:
         assert handle.slots == (0, 3)
         with client.semaphore(name, 5) as plain:
             assert plain.slots == ()
-        grant = client.acquire_detached(client.semaphore(name, 5, numbered=True))
+        grant = client.acquire_detached(client.semaphore(name, 5, numbered=True), ttl=TTL)
         assert grant.slots == (1,)
         client.release_detached(grant.ref)
 
@@ -90,7 +90,7 @@ async def test_tasks_share_a_pool(url: str, name: str) -> None:
             await asyncio.sleep(0.01)
             in_use.remove(item)
 
-    async with AsyncClient(url) as client:
+    async with connect_async(url) as client:
         pool = client.pool(name, ["a", "b", "c"], cancel_on_loss=True)
         await asyncio.gather(*(use() for _ in range(12)))
         _, handle = await pool.try_acquire()

@@ -1,7 +1,6 @@
 """HF-11.7: probes move a client away from a node that accepts connections but never responds."""
 
 import asyncio
-import dataclasses
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
@@ -9,7 +8,7 @@ from typing import Any
 import pytest
 
 import holdfast
-from conftest import fails_with
+from conftest import fails_with, until
 from fakes import granted
 from holdfast import Reason
 from holdfast._api.detached import WAIT
@@ -21,23 +20,23 @@ from holdfast._transport import transport as transport_module
 from holdfast._transport.call import READ, CallPolicy
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.transport import Transport
+from network import Network
 from nodes import FakeNode, Handler, hang, ok, proto, reject_with
 
 PROBE = lock_pb.GetLockRequest(name=transport_module.PROBE_LOCK_NAME, stale=True).to_binary()
-LONG_CALL_INTERVAL = 0.01
 
 
 class ProbeHarness:
     """Two endpoints. The first hangs on all calls except probes, which go to `probe_handler`."""
 
-    def __init__(self, nodes: list[FakeNode], urls: list[str]) -> None:
-        self.nodes, self.urls = nodes, urls
+    def __init__(self, nodes: list[FakeNode]) -> None:
+        self.nodes, self.urls = nodes, [node.url for node in nodes]
         self.now = 10**12
         self.probe_handler: Handler = hang
         self.probes = 0
         self.bodies: list[bytes] = []
         nodes[0].handler = self._handle
-        self.transport = self.new_transport(urls)
+        self.transport = self.new_transport(self.urls)
 
     async def _handle(self, body: bytes) -> tuple[int, str, bytes]:
         if body != PROBE:
@@ -65,7 +64,7 @@ class ProbeHarness:
 
     async def wait_for_probes(self) -> None:
         """Let the probe timer fire several times, then wait for the probes to finish."""
-        await asyncio.sleep(5 * LONG_CALL_INTERVAL)
+        await asyncio.sleep(5 * probe.LONG_CALL_INTERVAL)
         await asyncio.gather(*self.transport.prober.running)
 
 
@@ -77,39 +76,18 @@ def no_cluster_probes(monkeypatch: pytest.MonkeyPatch) -> None:
     )
 
 
-async def until(condition: Callable[[], object]) -> None:
-    for _ in range(4000):
-        if condition():
-            return
-        await asyncio.sleep(0.005)
-    raise AssertionError("timed out waiting for the condition")
-
-
 async def cancel_and_wait(task: asyncio.Task[Any]) -> None:
     assert task.cancel()
     await asyncio.wait({task})
 
 
 @pytest.fixture
-async def env(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[ProbeHarness]:
-    monkeypatch.setattr(probe, "LONG_CALL_INTERVAL", LONG_CALL_INTERVAL)
-    nodes = [FakeNode(), FakeNode()]
-    result = ProbeHarness(nodes, [await node.start() for node in nodes])
+async def env(network: Network) -> AsyncIterator[ProbeHarness]:
+    result = ProbeHarness([FakeNode(network), FakeNode(network)])
     yield result
     result.transport.close()
-    for node in nodes:
-        await node.stop()
-    await asyncio.sleep(0)
 
 
-@pytest.fixture
-def short_probes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        transport_module, "PROBE", dataclasses.replace(transport_module.PROBE, timeout=0.1)
-    )
-
-
-@pytest.mark.usefixtures("short_probes")
 @pytest.mark.usefixtures("no_cluster_probes")
 async def test_detached_acquire_fails_over_with_same_nonce(env: ProbeHarness) -> None:
     async def grant(body: bytes) -> tuple[int, str, bytes]:
@@ -124,14 +102,12 @@ async def test_detached_acquire_fails_over_with_same_nonce(env: ProbeHarness) ->
     assert first == second
 
 
-@pytest.mark.usefixtures("short_probes")
 async def test_admin_call_fails_over(env: ProbeHarness) -> None:
     env.nodes[1].handler = proto(cluster_pb.GetStatusResponse(node_id="n2"))
     async with holdfast.AsyncClient(*env.urls) as client:
         assert (await with_timeout(client.admin.status(), 10)).node_id == "n2"
 
 
-@pytest.mark.usefixtures("short_probes")
 @pytest.mark.parametrize(
     "call",
     [lambda client: client.get_lock("a"), lambda client: client.lock("a").try_acquire()],
@@ -151,7 +127,6 @@ async def test_calls_with_short_timeouts_fail_over(
     pytest.fail("the second endpoint was never called")
 
 
-@pytest.mark.usefixtures("short_probes")
 async def test_aborted_attempt_does_not_grow_timeout(env: ProbeHarness) -> None:
     with pytest.raises(holdfast.UnavailableError, match="timed out waiting for a response"):
         await with_timeout(env.get(WAIT), 10)
@@ -177,11 +152,11 @@ async def test_long_waits_continue_on_responsive_endpoint(
     assert env.transport.endpoints.rotation()[0].base == env.urls[0]
 
 
-async def test_refused_probe_does_not_abort_calls(env: ProbeHarness) -> None:
+async def test_refused_probe_does_not_abort_calls(network: Network, env: ProbeHarness) -> None:
     """A node that is shutting down still completes the calls that it has accepted."""
     env.transport.endpoints.of(env.urls[0])[0].next_probe_at = env.now + 1
     waiting = await env.start(WAIT)
-    await env.nodes[0].stop()
+    network.refuse(env.urls[0])
     env.now += 1
     await env.wait_for_probes()
     await env.get()
@@ -189,7 +164,6 @@ async def test_refused_probe_does_not_abort_calls(env: ProbeHarness) -> None:
     await cancel_and_wait(waiting)
 
 
-@pytest.mark.usefixtures("short_probes")
 async def test_probe_connect_timeout_aborts_calls(
     env: ProbeHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -198,7 +172,7 @@ async def test_probe_connect_timeout_aborts_calls(
     waiting = await env.start(WAIT)
     monkeypatch.setattr(http.ConnectionPool, "_connect", lambda _: hang(b""))
     env.now += 1
-    await until(waiting.done)
+    await asyncio.wait([waiting], timeout=10)
     assert isinstance(waiting.exception(), holdfast.UnavailableError)
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import holdfast
-from conftest import eventually, in_thread, waiters
+from conftest import connect, eventually, in_thread, waiters
 from holdfast import Client, Reason
 from holdfast._api.reads import EndOfStream, Watcher
 from holdfast._errors import error
@@ -30,10 +30,10 @@ def test_cancel_ends_watch_and_observe(client: Client, other: Client, name: str)
         threads = [threading.Thread(target=f) for f in (events, leaders)]
         for t in threads:
             t.start()
-        assert all(session.wait(20) for session in seen)
+        assert all(session.wait(120) for session in seen)
     cancel.cancel()
     for t in threads:
-        t.join(30)
+        t.join(120)
         assert not t.is_alive()
 
 
@@ -42,7 +42,7 @@ def test_list_explain_and_status(client: Client, other: Client, name: str) -> No
     listed = list(other.list_locks(name, page_size=2))
     assert [x.name for x in listed] == [name, *(f"{name}/{i}" for i in range(5))]
     assert any(session.id == client.session_id() for session in other.list_sessions(page_size=1))
-    waiting = in_thread(lambda: other.lock(f"{name}/0").acquire(wait=20))
+    waiting = in_thread(lambda: other.lock(f"{name}/0").acquire(wait=120))
     eventually(lambda: waiters(client, f"{name}/0") == 1)
     explanation = client.explain_lock(f"{name}/0")
     assert explanation.waiting
@@ -77,7 +77,7 @@ def test_watch_delivers_events_and_resumes_from_cursor(
 
 
 def test_cancel_takes_precedence_over_buffered_events(url: str, name: str) -> None:
-    with Client(url) as client:
+    with connect(url) as client:
         watcher, cancel = Watcher(client._core, name, ""), holdfast.Cancel()
         eventually(lambda: bool(watcher._queue))
         cancel.cancel()

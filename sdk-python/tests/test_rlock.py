@@ -17,7 +17,7 @@ SUITE = """
 import importlib, logging, sys, unittest, uuid, holdfast
 # Some of its tests drop a lock that they hold.
 logging.getLogger("holdfast").addFilter(lambda record: "garbage collected" not in record.msg)
-client = holdfast.Client(sys.argv[1])
+client = holdfast.Client(sys.argv[1], ttl=600, call_timeout=120)
 client.session_id()
 
 class Tests(importlib.import_module(sys.argv[2]).RLockTests):
@@ -31,6 +31,7 @@ assert result.wasSuccessful() and result.testsRun >= 10 and not result.skipped
 HAS_SUITE = importlib.util.find_spec("test") and importlib.util.find_spec("test.lock_tests")
 
 
+@pytest.mark.realtime
 @pytest.mark.parametrize("module", ["test.lock_tests" if HAS_SUITE else "gevent.tests.lock_tests"])
 def test_cpython_lock_tests(url: str, module: str) -> None:
     run_python(SUITE, url, module)
@@ -46,7 +47,7 @@ def test_condition_releases_and_restores_every_level(client: Client, name: str) 
 
     with ThreadPoolExecutor() as pool, condition, condition:
         pool.submit(notify)
-        assert condition.wait(20)
+        assert condition.wait(120)
         assert lock.locked()
     assert not lock.locked()
 
@@ -63,11 +64,11 @@ def test_loss_is_reported(client: Client, name: str) -> None:
     lock = client.rlock(name)
     lock.acquire()
     client.admin.revoke_grant(lock.handle.ref)
-    assert lock.handle.lost.wait(20)
+    assert lock.handle.lost.wait(120)
     for call in (lock.acquire, lock.release):
         with pytest.raises(holdfast.LostError):
             call()
-    assert lock.acquire(timeout=timedelta(seconds=20))
+    assert lock.acquire(timeout=timedelta(seconds=120))
 
 
 async def test_other_tasks_and_threads_wait(client: Client, name: str) -> None:
@@ -99,6 +100,6 @@ def test_deadlock_victim(client: Client, name: str) -> None:
         pool.submit(right.acquire).result()
         pool.submit(left.acquire, priority=1)
         eventually(lambda: client.get_lock(f"{name}/left").waiters)
-        assert not right.acquire(timeout=60)
+        assert not right.acquire(timeout=120)
         with pytest.raises(holdfast.DeadlockVictimError):
             right.acquire()

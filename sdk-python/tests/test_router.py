@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from test_vectors import vectors
 
-from conftest import eventually, fails_with
+from conftest import TTL, connect, eventually, fails_with
 from holdfast import Client, InvalidArgumentError, Reason, TLSFiles
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.trust import RedirectPolicy
@@ -52,19 +52,20 @@ def directory() -> Iterator[str]:
         dev.communicate()
 
 
+@pytest.mark.realtime
 def test_sessionless_calls_follow_a_move(directory: str) -> None:
     """HF-11.30, HF-11.31"""
-    with ThreadPoolExecutor() as pool, Client(directory, namespace="shop") as client:
+    with ThreadPoolExecutor() as pool, connect(directory, namespace="shop") as client:
         cluster_id = client.admin.status().cluster_id
         client.admin.freeze("a", "test")
-        waiting = pool.submit(client.acquire_detached, "a")
+        waiting = pool.submit(client.acquire_detached, "a", ttl=TTL)
         eventually(lambda: bool(client.get_lock("a").waiters))
         move = f"namespace move shop --to c2 --endpoints {directory}"
         subprocess.run([os.environ["HOLDFAST_BIN"], *move.split()], check=True)
         client.admin.thaw("a")
-        ref = waiting.result(30).ref
+        ref = waiting.result(120).ref
         client.release_detached(ref)
         assert client.admin.status().cluster_id == cluster_id
     # A redirect is not an attempt that may have released the grant.
-    with Client(directory, namespace="shop") as client, fails_with(Reason.SESSION_EXPIRED):
+    with connect(directory, namespace="shop") as client, fails_with(Reason.SESSION_EXPIRED):
         client.release_detached(ref)

@@ -46,7 +46,7 @@ def test_run_retries_deadlock_victim(client: Client, other: Client, name: str) -
             attempts[worker] += 1
             with c.lock(first):
                 if attempts[worker] == 1:
-                    both.wait(20)
+                    both.wait(120)
                 with c.lock(second):
                     return worker
 
@@ -77,6 +77,7 @@ def test_run_does_not_retry_when_caller_holds_a_lock(client: Client, name: str) 
     assert len(attempts) == 3
 
 
+@pytest.mark.e2e
 def test_run_does_not_retain_released_handles(client: Client, name: str) -> None:
     def work() -> None:
         with client.lock(f"{name}/released") as handle:

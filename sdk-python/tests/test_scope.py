@@ -10,14 +10,14 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import holdfast
-from conftest import eventually, fails_with, in_thread, waiters
+from conftest import connect, connect_async, eventually, fails_with, in_thread, waiters
 from holdfast import AsyncClient, Client, DeadlockAction, Handle, Lock, Owner, Reason
-from holdfast._api import ownership
+from holdfast._api.ownership import MAX_LISTED
 
 
 @pytest.fixture
 async def aclient(url: str) -> AsyncIterator[AsyncClient]:
-    client = AsyncClient(url)
+    client = connect_async(url)
     yield client
     await client.close(release=True)
 
@@ -26,11 +26,6 @@ async def aclient(url: str) -> AsyncIterator[AsyncClient]:
 def pool() -> Iterator[ThreadPoolExecutor]:
     with ThreadPoolExecutor(1) as single:
         yield single
-
-
-@pytest.fixture
-def small_limit(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ownership, "MAX_LISTED", 4)
 
 
 def as_child(fn, *args):
@@ -96,7 +91,7 @@ def test_signal_handler_does_not_enter_the_interrupted_block(client: Client, nam
 async def test_sibling_tasks_exclude_each_other(
     aclient: AsyncClient, name: str, suffix: str
 ) -> None:
-    count, lock = 0, aclient.rlock(name + suffix, wait=20)
+    count, lock = 0, aclient.rlock(name + suffix, wait=120)
 
     async def increment() -> None:
         nonlocal count
@@ -218,10 +213,10 @@ def test_deadlock_of_plain_acquires_is_detected(
     try:
         with pytest.raises(holdfast.DeadlockVictimError):
             if upgrade:
-                mine.upgrade(wait=20)
+                mine.upgrade(wait=120)
             else:
                 mine.release()
-                a.acquire(wait=20)
+                a.acquire(wait=120)
     finally:
         held.release()
 
@@ -235,17 +230,17 @@ async def test_deadlock_through_wait_for_is_detected(aclient: AsyncClient, name:
             if len(holding) == 2:
                 both.set()
             await both.wait()
-            async with await asyncio.create_task(aclient.lock(f"{name}/{b}").acquire(wait=20)):
+            async with await asyncio.create_task(aclient.lock(f"{name}/{b}").acquire(wait=120)):
                 pass
 
     results = await asyncio.gather(transfer("a", "b"), transfer("b", "a"), return_exceptions=True)
     assert {type(result) for result in results} == {type(None), holdfast.DeadlockVictimError}
 
 
-@pytest.mark.usefixtures("small_limit")
+@pytest.mark.e2e
 def test_earlier_handles_never_exceed_the_limit(client: Client, name: str) -> None:
-    handles = [client.lock(name).shared().acquire(wait=0) for _ in range(6)]
-    assert len(handles[-1]._state.op.request.enclosing) == 4
+    handles = [client.lock(name).shared().acquire(wait=0) for _ in range(MAX_LISTED + 2)]
+    assert len(handles[-1]._state.op.request.enclosing) == MAX_LISTED
     for handle in handles:
         handle.release()
     assert not any(client._core.plain_handles.values())
@@ -274,7 +269,7 @@ def test_owner_of_a_handle_keeps_its_parents(client: Client, name: str, pool) ->
 
 
 def test_invalid_owner_and_parent(url: str, client: Client, name: str) -> None:
-    with Client(url) as other, other.lock(f"{name}/1") as foreign, client.lock(f"{name}/2") as own:
+    with connect(url) as other, other.lock(f"{name}/1") as foreign, client.lock(f"{name}/2") as own:
         for options, field in [
             ({"owner": "me"}, "owner"),
             ({"parent": foreign}, "parent"),
@@ -289,12 +284,12 @@ def test_invalid_owner_and_parent(url: str, client: Client, name: str) -> None:
             client.acquire_detached(client.lock(name, parent=own))
 
 
-@pytest.mark.usefixtures("small_limit")
+@pytest.mark.e2e
 def test_overlapping_parent_is_kept_beyond_the_limit(client: Client, name: str) -> None:
     outer: list[Handle] = []
 
     def nest(depth: int) -> set[int]:
-        if depth == 6:
+        if depth == MAX_LISTED + 2:
             with client.rlock(f"{name}/0/x", wait=0) as handle:
                 request = handle._state.op.request
             return {grant.grant_id for grant in (*request.parents, *request.enclosing)}
@@ -306,13 +301,13 @@ def test_overlapping_parent_is_kept_beyond_the_limit(client: Client, name: str) 
 
 
 def test_inherited_token_follows_its_parent(client: Client, name: str) -> None:
-    parent = client.lock(name).acquire(lease=20)
+    parent = client.lock(name).acquire(lease=300)
     child = client.lock(name).acquire(parent=parent)
-    assert child.remaining <= 20
+    assert child.remaining <= 300
     deadline = parent._state.hold.lease_ms
     eventually(lambda: child.renew() or parent._state.hold.lease_ms > deadline)
     client.admin.revoke_grant(parent.ref)
-    assert child.lost.wait(20)
+    assert child.lost.wait(120)
     eventually(lambda: not client.get_lock(name).holders)
 
 
@@ -375,7 +370,7 @@ def test_interleaved_generators_keep_the_stronger_lock(
     else:
         second.close()
         client.admin.revoke_grant(older.ref)
-        assert older.lost.wait(20)
+        assert older.lost.wait(120)
         with pytest.raises(holdfast.LostError):  # HF-11.48
             next(dependency(lock))
         second = dependency(lock)
@@ -397,7 +392,7 @@ def test_ambiguous_exit_does_not_release_another_blocks_lock(client: Client, nam
     block = client.lock(name)
     first = as_child(block.__enter__)
     client.admin.revoke_grant(first.ref)
-    assert first.lost.wait(20)
+    assert first.lost.wait(120)
     second = as_child(block.__enter__)
     for still_held in (True, False):
         with pytest.raises(holdfast.LostError):
@@ -419,11 +414,11 @@ async def test_run_retries_when_a_child_is_the_victim(
     attempts, both = [], asyncio.Event()
 
     async def child(second: str) -> None:
-        async with aclient.lock(f"{name}/{second}", wait=20, on_deadlock=action):
+        async with aclient.lock(f"{name}/{second}", wait=120, on_deadlock=action):
             pass
 
     async def transfer(first: str, second: str) -> None:
-        async with aclient.lock(f"{name}/{first}", wait=20):
+        async with aclient.lock(f"{name}/{first}", wait=120):
             attempts.append(first)
             if len(attempts) == 2:
                 both.set()

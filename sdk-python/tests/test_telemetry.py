@@ -14,8 +14,8 @@ from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
-from conftest import eventually, fails_with, listening, run_python
-from holdfast import AsyncClient, Client, Reason
+from conftest import connect, connect_async, eventually, fails_with, listening, run_python
+from holdfast import Client, Reason
 
 
 class Recorder:
@@ -67,7 +67,7 @@ def parent(span: ReadableSpan) -> int:
 
 def test_acquire_hold_and_release(url: str, name: str, recorder: Recorder) -> None:
     with (
-        Client(url, **recorder.options()) as client,
+        connect(url, **recorder.options()) as client,
         recorder.tracer.start_as_current_span("work") as work,
     ):
         with client.lock(name).shared() as handle:
@@ -101,13 +101,13 @@ def test_acquire_hold_and_release(url: str, name: str, recorder: Recorder) -> No
 
 def test_failed_acquire_sets_error_status(url: str, name: str, recorder: Recorder) -> None:
     with (
-        Client(url) as holder,
-        Client(url, **recorder.options()) as client,
+        connect(url) as holder,
+        connect(url, **recorder.options()) as client,
         holder.lock(name),
     ):
         assert client.lock(name).try_acquire() is None
         with fails_with(Reason.WAIT_LIMIT_REACHED):
-            client.lock(name).acquire(wait=0.1)
+            client.lock(name).acquire(wait=0.01)
     held, limit = recorder.spans()
     assert (held.status.status_code, held.status.description) == (trace.StatusCode.ERROR, "HELD")
     assert limit.status.description == "WAIT_LIMIT_REACHED"
@@ -118,11 +118,11 @@ def test_failed_acquire_sets_error_status(url: str, name: str, recorder: Recorde
 
 
 def test_loss_ends_hold_spans(url: str, name: str, recorder: Recorder) -> None:
-    with Client(url, **recorder.options()) as client:
+    with connect(url, **recorder.options()) as client:
         handle = client.lock(name).acquire()
         again = client.lock(name).acquire(owner=handle.owner)
         client.admin.revoke_grant(handle.ref, "why")
-        assert handle.lost.wait(20)
+        assert handle.lost.wait(120)
         eventually(lambda: len(recorder.spans("holdfast hold")) == 2)  # one per handle
         for span in recorder.spans("holdfast hold"):
             assert attributes(span)["holdfast.end"] == "lost: revoked"
@@ -132,7 +132,7 @@ def test_loss_ends_hold_spans(url: str, name: str, recorder: Recorder) -> None:
 
 
 async def test_cancelled_async_acquire(url: str, name: str, recorder: Recorder) -> None:
-    async with AsyncClient(url, **recorder.options()) as client:
+    async with connect_async(url, **recorder.options()) as client:
         async with client.lock(name) as handle:
             inside = trace.get_current_span()
             waiting = asyncio.create_task(client.lock(name).acquire(background=True))
@@ -153,7 +153,7 @@ async def test_block_exited_in_another_task(
     url: str, name: str, recorder: Recorder, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Fixtures and exit stacks do this. The span must end without a context error."""
-    async with AsyncClient(url, **recorder.options()) as client:
+    async with connect_async(url, **recorder.options()) as client:
         block = client.lock(name)
         await asyncio.create_task(block.__aenter__())
         await asyncio.create_task(block.__aexit__(None, None, None))
@@ -164,7 +164,7 @@ async def test_block_exited_in_another_task(
 
 def test_engine_does_not_inherit_caller_span(url: str, name: str, recorder: Recorder) -> None:
     seen: list[trace.Span] = []
-    with Client(url, **recorder.options()) as client:
+    with connect(url, **recorder.options()) as client:
         with recorder.tracer.start_as_current_span("first"):
             handle = client.lock(name).acquire()
         handle.on_lost(lambda reason: seen.append(trace.get_current_span()))
@@ -173,11 +173,12 @@ def test_engine_does_not_inherit_caller_span(url: str, name: str, recorder: Reco
     assert seen == [trace.INVALID_SPAN]
 
 
+@pytest.mark.realtime
 def test_closed_clients_leak_no_instruments(url: str) -> None:
     """Without a provider, OpenTelemetry retains every instrument that is created."""
 
     def instruments_after_a_client() -> int:
-        Client(url).close()
+        connect(url).close()
         gc.collect()
         return sum(issubclass(type(o), Counter) for o in gc.get_objects())
 
@@ -185,12 +186,11 @@ def test_closed_clients_leak_no_instruments(url: str) -> None:
     assert 0 < instruments_after_a_client() <= first
 
 
-@pytest.mark.usefixtures("unhurried_cache")
 def test_each_use_of_a_cached_lock_is_recorded(
     url: str, other: Client, name: str, recorder: Recorder
 ) -> None:
     """HF-32.17."""
-    with listening(Client(url, ttl=1200, **recorder.options())) as client:
+    with listening(connect(url, **recorder.options())) as client:
         lock = client.rlock(name, cached=True)
         for _ in range(2):
             with lock, lock:
@@ -205,12 +205,14 @@ def test_each_use_of_a_cached_lock_is_recorded(
     assert len(recorder.spans("holdfast hold")) == 4
 
 
+@pytest.mark.realtime
 def test_hits_reach_a_global_meter_provider(url: str, name: str) -> None:
     program = """
 import sys, holdfast
 from opentelemetry import metrics
 from opentelemetry.sdk.metrics import MeterProvider
-with holdfast.Client(sys.argv[1]) as client:
+holdfast._session.cache.REUSE_PERIOD = 600 * 10**9
+with holdfast.Client(sys.argv[1], ttl=1200) as client:
     lock = client.lock(sys.argv[2], cached=True)
     lock.acquire().release()
     assert client._core.cache is not None

@@ -5,19 +5,21 @@ import subprocess
 import sys
 from datetime import timedelta
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
-from conftest import eventually, fails_with, run_python
-from holdfast import AsyncClient, Client, LostReason, Reason
+from conftest import TTL, connect, connect_async, fails_with, listening, run_python
+from holdfast import LostReason, Reason
 from holdfast.testing import Server
+from simulation import Simulation
 
 ROOT = Path(__file__).resolve().parents[2]
 
 
 def test_hold(server: Server, name: str) -> None:
     name += "/a&b=é"
-    with Client(server.url, namespace="held") as client:
+    with connect(server.url, namespace="held") as client:
         with server.hold(name, shared=True, namespace="held") as hold:
             assert client.lock(name).try_acquire() is None
             server.hold(name, shared=True, namespace="held").release()
@@ -27,52 +29,61 @@ def test_hold(server: Server, name: str) -> None:
         client.lock(name).acquire(wait=0).release()
 
 
-async def test_advance() -> None:
-    with Server() as server:
-        async with AsyncClient(server.url) as client:
-            kept = await client.lock("kept").acquire()
-            leased = await client.lock("leased").acquire(lease=600)
-            waiting = asyncio.ensure_future(client.lock("kept").acquire(wait=900, background=True))
-            while not (await client.get_lock("kept")).waiters:
-                await asyncio.sleep(0.005)
-            server.advance(timedelta(minutes=15))
-            await asyncio.wait_for(leased.lost.wait(), 10)
-            with fails_with(Reason.WAIT_LIMIT_REACHED):
-                await asyncio.wait_for(waiting, 10)
-            await kept.renew()
-            await kept.release()
-        for bad in (-1, float("nan"), float("inf")):
-            with pytest.raises(RuntimeError, match="cannot advance time"):
-                server.advance(bad)
+async def test_advance(server: Server, name: str) -> None:
+    async with connect_async(server.url) as client:
+        kept = await client.lock(name).acquire()
+        leased = await client.lock(f"{name}-leased").acquire(lease=600)
+        waiting = asyncio.ensure_future(client.lock(name).acquire(wait=900, background=True))
+        while not (await client.get_lock(name)).waiters:
+            assert not waiting.done()
+        server.advance(timedelta(minutes=15))
+        await leased.lost.wait()
+        with fails_with(Reason.WAIT_LIMIT_REACHED):
+            await waiting
+        await kept.renew()
+        await kept.release()
+    for bad in (-1, float("nan"), float("inf")):
+        with pytest.raises(RuntimeError, match="cannot advance time"):
+            server.advance(bad)
 
 
-def test_cut_and_restore() -> None:
-    with Server() as server:
-        link = server.link()
-        with Client(link.url, ttl=6) as client:
-            handle = client.lock("a").acquire()
-            link.cut()
-            eventually(lambda: handle.at_risk)
-            link.restore()
-            eventually(lambda: not handle.at_risk)
-            link.cut()
-            server.advance(6)
-            server.hold("a")
-            assert handle.lost.wait(2)  # sooner than the client's own deadline
-            assert handle.lost_reason is LostReason.EXPIRED
-            link.restore()
-            client.lock("b").acquire().release()
+def test_cut_and_restore(simulation: Simulation, server: Server, name: str) -> None:
+    link = server.link()
+    with connect(link.url, ttl=120) as client, client.lock(name) as handle:
+        link.cut()
+        with mock.patch.object(simulation, "server_is_busy", return_value=False):  # It cannot answer.
+            simulation.advance(61)
+        assert handle.at_risk
+        link.restore()
+        simulation.advance(20)
+        assert not handle.at_risk
 
 
+def test_advance_ends_a_session_that_is_cut_off(server: Server, name: str) -> None:
+    link = server.link()
+    with listening(connect(link.url)) as client:
+        handle = client.lock(name).acquire()
+        link.cut()
+        server.advance(TTL)
+        server.hold(name).release()
+        assert handle.lost.wait()  # The client's own clock has not moved.
+        assert handle.lost_reason is LostReason.EXPIRED
+        link.restore()
+        client.lock(name).acquire().release()
+
+
+@pytest.mark.realtime
 def test_controls_require_a_single_node(cluster: Server) -> None:
     with pytest.raises(RuntimeError, match="require a single node"):
         cluster.link()
 
 
+@pytest.mark.realtime
 def test_plugin_does_not_import_the_sdk() -> None:
     run_python("import sys, pytest_holdfast; assert 'holdfast' not in sys.modules")
 
 
+@pytest.mark.realtime
 def test_example_finds_the_fixtures() -> None:
     example = ROOT / "examples/testing/test_report.py"
     done = subprocess.run(

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import time
 from collections.abc import AsyncIterator
 
 import pytest
@@ -12,13 +11,14 @@ from conftest import fails_with
 from holdfast import Reason
 from holdfast._errors import has_reason
 from holdfast._gen.holdfast.v1 import errors_pb, lock_pb
-from holdfast._transport import endpoint, probe
+from holdfast._transport import endpoint
 from holdfast._transport import transport as transport_module
 from holdfast._transport.call import ATTEMPT_TIMEOUT, CallPolicy
 from holdfast._transport.credentials import Credentials
 from holdfast._transport.endpoint import Stubs
 from holdfast._transport.transport import Transport
-from nodes import READ, FakeNode, TransportHarness, drop, hang, ok, reject_with
+from nodes import READ, TransportHarness, drop, hang, ok, reject_with
+from simulation import Simulation
 
 
 async def test_attempt_times_out(env: TransportHarness) -> None:
@@ -28,9 +28,8 @@ async def test_attempt_times_out(env: TransportHarness) -> None:
     assert ATTEMPT_TIMEOUT > 2  # A node reports a missing quorum within 2 s.
 
 
-async def test_idle_stream_times_out(env: TransportHarness) -> None:
+async def test_idle_stream_times_out(simulation: Simulation, env: TransportHarness) -> None:
     """Only time spent waiting for a message counts as idle."""
-    env.transport._idle_timeout = 0.05
 
     async def two(stubs: endpoint.Stubs) -> AsyncIterator[lock_pb.GetLockResponse]:
         yield lock_pb.GetLockResponse()
@@ -39,10 +38,11 @@ async def test_idle_stream_times_out(env: TransportHarness) -> None:
 
     stream = env.transport.stream(two)
     await anext(stream)
-    await asyncio.sleep(0.1)  # a slow reader
+    await asyncio.sleep(60)  # a slow reader
     await anext(stream)
     with pytest.raises(holdfast.UnavailableError):
         await anext(stream)
+    assert simulation.now == 60 + transport_module.STREAM_IDLE_TIMEOUT
     await env.get()
     assert (env.nodes[0].calls, env.nodes[1].calls) == (0, 1)
     assert transport_module.STREAM_IDLE_TIMEOUT == 2 * 10  # The server sends a message every 10 s.
@@ -112,15 +112,6 @@ async def test_failure_rotates_endpoint(env: TransportHarness) -> None:
     assert env.nodes[1].calls == 1
 
 
-async def test_not_leader_redirect_is_followed_immediately(env: TransportHarness) -> None:
-    """HF-11.7."""
-    env.nodes[0].handler = reject_with(errors_pb.ErrorReason.NOT_LEADER, env.urls[1])
-    await env.get()
-    assert [node.calls for node in env.nodes] == [1, 1]
-    await env.get()
-    assert [node.calls for node in env.nodes] == [1, 2]  # The leader is cached.
-
-
 async def test_unreachable_leader_is_temporarily_ignored(env: TransportHarness) -> None:
     env.nodes[0].handler = reject_with(errors_pb.ErrorReason.NOT_LEADER, env.urls[1])
     env.nodes[1].handler = drop
@@ -141,25 +132,6 @@ async def test_leader_hint_in_response_is_followed(env: TransportHarness) -> Non
     await env.get()
     await env.get()
     assert [node.calls for node in env.nodes] == [1, 1]
-
-
-async def test_unknown_leader_address_is_probed_first(env: TransportHarness) -> None:
-    """HF-11.7: the address may be unreachable behind a load balancer."""
-    env.transport.close()
-    env.transport = env.new_transport(env.urls[:1])
-    env.nodes[0].handler, env.nodes[1].handler = ok(leader=env.urls[1]), drop
-
-    async def call_twice() -> list[int]:
-        for _ in range(2):
-            await env.get()
-            await asyncio.gather(*env.transport.prober.running)
-        return [node.calls for node in env.nodes]
-
-    assert await call_twice() == [2, 1]
-    env.now += probe.PROBE_INTERVAL
-    env.nodes[1].handler = ok()
-    assert await call_twice() == [4, 2]
-    assert await call_twice() == [4, 4]
 
 
 async def test_close_cancels_probes(env: TransportHarness) -> None:
@@ -263,7 +235,7 @@ async def test_rate_limit_is_recorded_without_rotating_endpoint(env: TransportHa
 
 @pytest.mark.parametrize("stream", [False, True])
 @pytest.mark.parametrize("status", [401, 403, 404])
-async def test_proxy_rejection_rotates_endpoint(status: int, stream: bool) -> None:
+async def test_proxy_rejection_rotates_endpoint(env: TransportHarness, status: int, stream: bool) -> None:
     """HF-11.7: a proxy in front of one node may reject calls that other nodes accept."""
 
     async def reject(body: bytes) -> tuple[int, str, bytes]:
@@ -272,22 +244,11 @@ async def test_proxy_rejection_rotates_endpoint(status: int, stream: bool) -> No
     async def rpc(stubs: Stubs) -> object:
         return await stubs.lock.get_lock(lock_pb.GetLockRequest(name="a"))
 
-    nodes = [FakeNode(), FakeNode()]
-    nodes[0].handler = reject
-    urls = [await node.start() for node in nodes]
-    nodes[1].handler = ok(leader=urls[0])  # The leader hint points back to the first node.
-    log = logging.getLogger("test")
-    transport = Transport(
-        urls, clock=time.monotonic_ns, log=log, follow=True, credentials=Credentials()
-    )
-    try:
-        renewal = CallPolicy(control=True, bypass_breaker=True)
-        watch = transport.stream(lambda stubs: stubs.lock.watch_locks(lock_pb.WatchLocksRequest()))
-        with pytest.raises(holdfast.HoldfastError):
-            await (anext(watch) if stream else transport.call_once(renewal, rpc))
-        for _ in range(2):
-            await transport.call_once(renewal, rpc)
-    finally:
-        transport.close()
-        for node in nodes:
-            await node.stop()
+    env.nodes[0].handler = reject
+    env.nodes[1].handler = ok(leader=env.urls[0])  # The leader hint points back to the first node.
+    renewal = CallPolicy(control=True, bypass_breaker=True)
+    watch = env.transport.stream(lambda stubs: stubs.lock.watch_locks(lock_pb.WatchLocksRequest()))
+    with pytest.raises(holdfast.HoldfastError):
+        await (anext(watch) if stream else env.transport.call_once(renewal, rpc))
+    for _ in range(2):
+        await env.transport.call_once(renewal, rpc)

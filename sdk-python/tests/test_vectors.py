@@ -11,6 +11,7 @@ import circuitbreaker
 import pytest
 
 import holdfast
+from conftest import connect
 from fakes import MS, SessionHarness
 from holdfast import Client
 from holdfast._errors import Reason, error, retryable
@@ -169,14 +170,14 @@ def test_error_vectors_cover_every_reason() -> None:
 @pytest.mark.parametrize("kind", ["names", "namespaces"])
 def test_names(url: str, kind: str) -> None:
     """HF-1.1, HF-1.2: the SDK passes names through unchanged, and the server validates them."""
-    with Client(url, namespace="names") as named:
+    with connect(url, namespace="names") as named:
         for case in vectors("names.json")[kind]:
             text = case["text"] * case.get("repeat", 1) + case.get("tail", "")
             try:
                 if kind == "names":
                     named.lock(text).try_acquire()
                 else:
-                    with Client(url, namespace=text) as client:
+                    with connect(url, namespace=text) as client:
                         client.session_id()
                 valid = True
             except holdfast.InvalidArgumentError:
@@ -188,7 +189,7 @@ def test_names(url: str, kind: str) -> None:
 def test_escape_segment(url: str, name: str) -> None:
     """HF-1.5"""
     cases = [*vectors("escape.json")["cases"], {"text": "\udc80", "segment": "%ED%B2%80"}]
-    with Client(url) as client:
+    with connect(url) as client:
         for case in cases:
             assert holdfast.escape_segment(case["text"]) == case["segment"]
             client.lock(f"{name}/{case['segment']}").acquire(wait=0).release()

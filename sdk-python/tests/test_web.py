@@ -13,17 +13,17 @@ from pathlib import Path
 
 import pytest
 
-from conftest import eventually
+from conftest import connect, eventually
 from holdfast import Client
 
-pytestmark = pytest.mark.e2e
+pytestmark = pytest.mark.realtime
 
 REQUESTS = 24
 COMMON = """
 import os, pathlib, time, holdfast
 name = os.environ["LOCK_NAME"]
 client = holdfast.Client(os.environ["HOLDFAST_ENDPOINTS"], ttl=120)
-lock = client.lock(name + "/counter", wait=30)
+lock = client.lock(name + "/counter", wait=120)
 
 def increment():
     path = pathlib.Path("counter")
@@ -172,7 +172,7 @@ def test_uwsgi_master_that_holds_a_lock(url: str, name: str, tmp_path: Path) -> 
     command = "pyuwsgi --master --enable-threads --http-socket fd://{fd} --worker-reload-mercy 1"
     with serve(tmp_path, WSGI, f"{command} --die-on-term --module", url, name):
         eventually(lambda: "a new worker may hang" in (tmp_path / "log").read_text())
-        with Client(url) as client:
+        with connect(url) as client:
             assert client.get_lock(f"{name}/startup").holders
 
 

@@ -18,7 +18,7 @@ python-test: build python-setup
 
 .PHONY: python-e2e
 python-e2e: build python-setup
-	cd sdk-python && .venv/bin/python -m pytest -q -m e2e
+	cd sdk-python && .venv/bin/python -m pytest -q -m e2e -n 3
 
 .PHONY: python-lint
 python-lint: python-setup python-docs

@@ -138,7 +138,6 @@ class Core:
                     log=config.logger,
                     follow=config.follow_leader,
                     credentials=self.credentials,
-                    idle_timeout=config.stream_idle_timeout,
                     lookup_interval=config.ttl / 4,  # HF-11.39 allows a third.
                 )
                 router = Router(seed, config.namespace, self._redirect_policy)

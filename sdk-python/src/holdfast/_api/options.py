@@ -14,7 +14,6 @@ from .._session.requests import RequestOptions
 from .._session.state import HandleState
 from .._transport.credentials import TLSFiles
 from .._transport.token_sources import FilePath, TokenCallback
-from .._transport.transport import STREAM_IDLE_TIMEOUT
 from .scope import Owner
 
 DEFAULT_TTL = 30.0
@@ -99,7 +98,6 @@ class Config:
     tracer_provider: Any = None
     meter_provider: Any = None
     trace_lock_names: bool = True
-    stream_idle_timeout: float = STREAM_IDLE_TIMEOUT
 
 
 def validate_config(config: Config) -> None:

@@ -57,11 +57,9 @@ class Transport:
         log: logging.Logger,
         follow: bool,
         credentials: Credentials,
-        idle_timeout: float = STREAM_IDLE_TIMEOUT,
         lookup_interval: float = math.inf,
     ) -> None:
         self._clock, self._log, self._follow, self.credentials = clock, log, follow, credentials
-        self._idle_timeout = idle_timeout
         self.endpoints = EndpointSet(endpoints, credentials, log, lookup_interval, self._on_retired)
         configured = self.endpoints.configured
         self.throttle, self._budget = Throttle(), RetryBudget()
@@ -94,7 +92,6 @@ class Transport:
             log=self._log,
             follow=self._follow,
             credentials=self.credentials.for_cluster(cluster_id),
-            idle_timeout=self._idle_timeout,
             lookup_interval=self.endpoints.lookup_interval,
         )
         other._refusal = refusal
@@ -439,7 +436,7 @@ class Transport:
             self._events = stream
         messages: AsyncIterator[T] | None = None
         failure: BaseException | None = None
-        timeout = min(self._idle_timeout, STREAM_OPEN_TIMEOUT * self._timeout.scale)
+        timeout = min(STREAM_IDLE_TIMEOUT, STREAM_OPEN_TIMEOUT * self._timeout.scale)
         aborted = self._failover.track(endpoint, awaited)
         opening = True
         try:
@@ -449,7 +446,7 @@ class Transport:
                     message = await with_timeout(anext(messages), timeout, stream.moved, aborted)
                 except StopAsyncIteration:
                     return
-                timeout = self._idle_timeout
+                timeout = STREAM_IDLE_TIMEOUT
                 if attempt is not None:
                     endpoint.breaker.report(attempt, Verdict.SUCCESS)
                     attempt = None
