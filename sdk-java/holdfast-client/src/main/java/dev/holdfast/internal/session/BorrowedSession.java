@@ -66,7 +66,7 @@ public final class BorrowedSession extends Session {
 
   @Override
   long renewalInterval() {
-    return Math.min(super.renewalInterval(), MAX_RENEWAL_INTERVAL);
+    return Math.min(ttl / 3, MAX_RENEWAL_INTERVAL);
   }
 
   @Override

@@ -310,15 +310,15 @@ public sealed class Session permits BorrowedSession {
     }
     lock();
     try {
-      double jitter = 0.9 + 0.2 * random.nextDouble();
-      return renewedAt + (long) (renewalInterval() * jitter) - clock.now();
+      return renewedAt + renewalInterval() - clock.now();
     } finally {
       unlock();
     }
   }
 
   long renewalInterval() {
-    return ttl / 3;
+    double jitter = 0.9 + 0.2 * timers.random().nextDouble();
+    return (long) (ttl / 3 * jitter);
   }
 
   CallKind renewalKind() {
