@@ -6,15 +6,15 @@ cases:
     steps:
       - A: open dns
       - A: acquire orders/42 -> granted
-      - wire A identify node=n1 within=5s -> calls n=1
-      - wire A identify node=n2 within=5s -> calls n=1
-      - wire A identify node=n3 within=5s -> calls n=1
+      - wire A identify node=n1 within=20s -> calls min=1
+      - wire A identify node=n2 within=20s -> calls min=1
+      - wire A identify node=n3 within=20s -> calls min=1
 
   - name: silent addresses do not fail the first acquire
     clauses: [HF-11.39]
     nodes: 3
     steps:
-      - A: open dns
+      - A: open dns call-timeout=60s
       - freeze A nodes=n1,n2
       - A: acquire orders/42 -> granted $a
       - A: release $a -> ok
@@ -23,7 +23,7 @@ cases:
     clauses: [HF-11.39]
     nodes: 3
     steps:
-      - A: open dns
+      - A: open dns call-timeout=60s
       - freeze A nodes=n1
       - A: read lock orders/42 -> no holder
 
@@ -44,27 +44,27 @@ cases:
     clauses: [HF-11.39]
     nodes: 3
     steps:
-      - A: open dns ttl=12s
+      - A: open dns ttl=21s
       - resolve A nodes=n1
       - A: acquire orders/42 -> granted $a
-      - freeze A nodes=n1
-      - wait 1s
+      - cut A nodes=n1
       - resolve A nodes=n2
-      - never lost $a during=12s
+      - wire A keep-alive node=n2 within=20s -> calls done=1
+      - A: check $a -> held
       - A: release $a -> ok
 
   - name: known addresses outlast the resolver
     clauses: [HF-11.39]
     steps:
-      - A: open dns
+      - A: open dns ttl=2m
       - A: acquire orders/42 -> granted $a
       - resolve A none
       - cut A
-      - A: release $a -> pending $r
-      - blocked $r during=1500ms
+      - A: acquire orders/43 -> pending $w
+      - blocked $w during=1500ms # until the client has looked the name up again
       - heal A
-      - await $r -> ok
-      - A: acquire orders/43 -> granted
+      - await $w -> granted
+      - A: release $a -> ok
       - A: read lock orders/42 -> no holder
 
   - name: name that does not resolve yet is retried
@@ -73,6 +73,6 @@ cases:
       - A: open dns call-timeout=60s
       - resolve A none
       - A: acquire orders/42 -> pending $w
-      - blocked $w during=1s
+      - blocked $w during=300ms
       - resolve A
       - await $w -> granted

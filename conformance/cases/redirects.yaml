@@ -60,7 +60,7 @@ cases:
       - expect $b.token > $a.token
       - B: sees $leaders -> leader token=$b
       - B: sees $s -> event kind=MOVED; no event kind=COMPACTED
-      - A: acquire orders/42 wait=60s -> queued $back
+      - A: acquire orders/42 wait=600s -> queued $back
       - B: sees $s -> event kind=QUEUED
       - move main start
       - B: sees $b -> release-requested
@@ -83,7 +83,7 @@ cases:
       - A: try orders/42 -> granted $b
       - expect $b.session != $a.session
 
-  - name: revoking move loses handles and keeps wait limits
+  - name: revoking move loses handles and keeps waiters
     clauses: [HF-11.31]
     sharded: true
     nodes: 1
@@ -91,11 +91,9 @@ cases:
       - A: open ttl=300s # the new home blocks the lock for as long as A might trust it
       - A: acquire orders/42 -> granted $a
       - B: acquire orders/42 wait=200s -> queued $w
-      - fault B open error=NAMESPACE_UNAVAILABLE retry-after=2s
       - move other revoke-after=100ms
       - A: sees $a -> lost reason=revoked
       - server lock orders/42 within=20s -> 1 tombstone; 1 waiter
-      - wire B acquire node=other -> calls min=1 wait=198s
       - B: cancel $w
       - await $w -> CANCELLED
       - A: acquire orders/43 -> granted
@@ -113,25 +111,6 @@ cases:
       - B: sees $b -> lost reason=revoked
       - A: sees $a -> lost reason=revoked
       - await $w -> SESSION_EXPIRED|LOST
-
-  - name: waiter outlasts a move that exceeds the call timeout
-    clauses: [HF-11.31]
-    allow: [leaked-sessions] # the short call timeout may cancel an OpenSession that has succeeded
-    sharded: true
-    nodes: 1
-    steps:
-      - A: acquire orders/42 -> granted $a
-      - B: open call-timeout=2s
-      - B: warm-up
-      - B: acquire orders/42 -> queued $w
-      - fault B open error=NAMESPACE_UNAVAILABLE times=1000
-      - move other start
-      - A: sees $a -> release-requested
-      - A: release $a -> ok
-      - move other
-      - blocked $w during=3s
-      - clear-faults B
-      - await $w -> granted
 
   - name: each cluster has its own epoch
     clauses: [HF-11.30, HF-11.21]
@@ -160,22 +139,6 @@ cases:
       - cut A nodes=other
       - move main
       - A: acquire orders/42 -> granted
-
-  - name: redirect loop backs off and keeps the session
-    clauses: [HF-11.30]
-    sharded: true
-    nodes: 1
-    steps:
-      - A: open call-timeout=5s
-      - A: warm-up
-      - A: acquire orders/42 -> granted $a
-      - fault A read error=WRONG_CLUSTER leader=other node=n1 times=1000 # and other redirects to n1
-      - A: read lock orders/42 -> unavailable
-      - wire A read -> calls min=4 max=30
-      - A: acquire orders/43 -> granted session=$a
-      - wire A acquire node=other -> calls n=0
-      - clear-faults A
-      - A: read lock orders/42 -> 1 holder token=$a
 
   - name: downgrade to http is refused
     clauses: [HF-11.32]

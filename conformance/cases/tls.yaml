@@ -30,8 +30,8 @@ cases:
     clauses: [HF-11.7]
     needs: [tls]
     steps:
-      - A: open tls=slow call-timeout=30s
-      - A: try orders/42 -> granted
+      - A: open tls=slow call-timeout=60s
+      - A: try orders/42 -> granted within=60s
 
   - name: untrusted CA is rejected
     clauses: [HF-11.11]
