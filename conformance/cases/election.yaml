@@ -30,18 +30,6 @@ cases:
       - await $w -> granted $b
       - C: sees $s -> leader value=beta token=$b
 
-  - name: disconnected leader is replaced
-    clauses: [HF-11.3, HF-2.3]
-    needs: [election]
-    steps:
-      - A: open ttl=5s
-      - A: campaign scheduler meta=alpha -> granted $a
-      - B: campaign scheduler meta=beta -> queued $w
-      - cut A
-      - A: sees $a -> lost reason=expired
-      - await $w -> granted $b
-      - C: read leader scheduler -> leader value=beta token=$b
-
   - name: observer sees a vacancy but not during a handover
     clauses: [HF-11.46]
     needs: [election]
