@@ -29,7 +29,7 @@
     <spring-boot.oldest>3.5.0</spring-boot.oldest>
     <spring-integration.oldest>6.5.0</spring-integration.oldest>
     <!-- The versions of the `latest` module, the example and ShedLock's own test suites. -->
-    <shedlock.version>7.13.0</shedlock.version>
+    <shedlock.version>7.12.0</shedlock.version>
     <shedlock-test-support.version>6.6.1</shedlock-test-support.version>
     <spring-boot.version>4.2.1</spring-boot.version>
     <spring-integration.version>7.2.1</spring-integration.version>
