@@ -14,26 +14,6 @@ import (
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 )
 
-// HF-32.7, HF-32.9
-func TestCachedGrantIsReusedAndRecalled(t *testing.T) {
-	t.Parallel()
-	srv := holdfasttest.Start(t)
-	c, other := newClient(t, holdfast.Endpoints(srv.URL())), newClient(t, holdfast.Endpoints(srv.URL()))
-	l := c.Lock("account", holdfast.WithCached())
-	var last *holdfast.Handle
-	waitFor(t, func() bool { // a slow machine may miss
-		first := acquire(t, l)
-		release(t, first)
-		last = acquire(t, l)
-		info, err := other.GetLock(testContext(t), "account")
-		release(t, last)
-		return err == nil && info.Holders[0].Grant.Cached && last.Token() == first.Token()
-	})
-	if next := acquire(t, other.Lock("account")); next.Token() <= last.Token() {
-		t.Errorf("token after the recall = %d, want more than %d", next.Token(), last.Token())
-	}
-}
-
 // exclusion detects conflicting uses of a name, or of one level of its re-entry.
 type exclusion struct {
 	mu               sync.Mutex

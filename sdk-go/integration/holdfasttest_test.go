@@ -72,7 +72,7 @@ func TestTestServerControls(t *testing.T) {
 	srv.Advance(t, 30*time.Second)
 	select {
 	case <-h.Lost():
-	case <-time.After(10 * time.Second):
+	case <-testContext(t).Done():
 		t.Fatal("the client did not learn that its session has expired")
 	}
 	link.Restore(t)

@@ -145,7 +145,8 @@ func (c *call) Read(p []byte) (int, error) {
 			return 0, c.end
 		}
 		var reply *pb.Reply
-		if reply, c.end = c.nextReply(); c.end == nil {
+		reply, c.end = c.nextReply()
+		if c.end == nil {
 			c.accept(reply)
 		}
 	}
