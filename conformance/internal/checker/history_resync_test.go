@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -33,25 +34,27 @@ func (r restartedServer) ListLocks(context.Context, *v1.ListLocksRequest) (*v1.L
 
 // WaitForGrant must not block on a grant whose event was lost in a server restart.
 func TestWaitForGrantAfterGap(t *testing.T) {
-	services, handler := connect.NewServer(), http.NewServeMux()
-	holdfastv1connect.RegisterLockServiceHandler(services, restartedServer{index: 10})
-	connecthttp.Mount(handler, services)
-	server := httptest.NewServer(handler)
-	defer server.Close()
-	h, err := Follow(t.Context(), server.Client(), []string{server.URL}, "n")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer h.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	if err := h.WaitForGrant(ctx, 3, 10); err != nil {
-		t.Error(err)
-	}
-	cancel()
-	if h.WaitForGrant(ctx, 4, 11) == nil {
-		t.Error("WaitForGrant returned without an event for a grant issued after the gap")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		services, handler := connect.NewServer(), http.NewServeMux()
+		holdfastv1connect.RegisterLockServiceHandler(services, restartedServer{index: 10})
+		connecthttp.Mount(handler, services)
+		server := httptest.NewTestServer(t, handler)
+		client := server.Client() // sets server.URL
+		h, err := Follow(t.Context(), client, []string{server.URL}, "n")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Stop()
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		if err := h.WaitForGrant(ctx, 3, 10); err != nil {
+			t.Error(err)
+		}
+		cancel()
+		if h.WaitForGrant(ctx, 4, 11) == nil {
+			t.Error("WaitForGrant returned without an event for a grant issued after the gap")
+		}
+	})
 }
 
 // A restarted node replays its log to a new watch, so events can be older than the resynced state.

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,6 +12,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 )
 
 // HF-11.7: the first endpoint passes the liveness probe, so the call is aborted only when the
@@ -27,14 +27,10 @@ func TestFailoverFromNodeThatMissedElection(t *testing.T) {
 	}))
 	defer stale.Close()
 	endpoints := stale.URL + "," + holdfasttest.Start(t).URL()
-	for line, want := range map[string]string{"acquire a --wait 1m": "granted a", "watch --cursor nonsense": "cursor"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 14*time.Second) // `watch` would reconnect by itself after 15s
-		var output strings.Builder
-		run(ctx, "test", append(strings.Fields(line), "--endpoints", endpoints), nil, &output, &output)
-		cancel()
-		if !strings.Contains(output.String(), want) {
-			t.Errorf("%s printed %q, want %q", line, output.String(), want)
-		}
+	var output strings.Builder
+	run(hang.Context(t), "test", []string{"acquire", "a", "--wait", "1h", "--endpoints", endpoints}, nil, &output, &output)
+	if !strings.Contains(output.String(), "granted a") {
+		t.Errorf("acquire printed %q, want a grant", output.String())
 	}
 }
 

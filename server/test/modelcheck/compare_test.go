@@ -57,7 +57,7 @@ func TestTableAndModelAgree(t *testing.T) {
 	var failed atomic.Pointer[failure]
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	total, start := newCoverage(), time.Now()
+	total := newCoverage()
 	for range *shardsFlag {
 		wg.Go(func() {
 			cov := newCoverage()
@@ -74,7 +74,6 @@ func TestTableAndModelAgree(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	t.Logf("%d commands/s", int(float64(total.commands)/time.Since(start).Seconds()))
 	total.print(os.Stdout)
 	report(t, failed.Load())
 	if commands >= 1_000_000 { // require each outcome once per 1,000 commands

@@ -14,7 +14,7 @@ import (
 // elections, transfers and membership changes. Temporary faults hide such bugs, because the
 // returning node unblocks the election.
 func TestElectionAfterPermanentNodeLoss(t *testing.T) {
-	for seed := range seeds(t, *budgetFlag/3) {
+	for seed := range seeds(t, 40) {
 		rng := newRand(seed, 0)
 		change, nodes := pick(rng, membershipChanges), 3+rng.intN(3)
 		before, _ := change.voters(make([]nodeFault, nodes))

@@ -56,7 +56,7 @@ func (w *simpleWorker) callerFor(session lockcmd.SessionID) lockcmd.Caller {
 // Porcupine checks the client history without relying on the log positions reported by the server.
 func TestSimpleLocksAreLinearizable(t *testing.T) {
 	runs, operations := 0, 0
-	for seed := range seeds(t, *budgetFlag/3) {
+	for seed := range seeds(t, 4) {
 		p := planOf(seed)
 		p.simpleLocks, p.duration, p.clients = true, 15*time.Second, 4
 		p.maxEntryCommands = 0 // A crowd would add only uncontended locks.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -16,18 +17,17 @@ import (
 
 var (
 	leadersFlag = flag.Int("leaders", 0, "run until this many leader changes, using faults that cause them")
-	roundsFlag  = flag.Int("rounds", 0, "number of simulation runs (default: run for -budget)")
-	budgetFlag  = flag.Duration("budget", envDuration("SIM_BUDGET", 9*time.Second), "run time if -rounds is not set")
+	roundsFlag  = flag.Int("rounds", 0, "number of simulation runs (default: a few, multiplied by $SIM_SCALE)")
 	seedFlag    = flag.Uint64("seed", 0, "first seed (default: current time)")
 	logsFlag    = flag.String("logs", "", "existing directory for node logs, one file per seed and host")
 	replayFlag  = flag.Uint64("replay", 0, "run TestRandomFaults with only this seed")
 )
 
-func envDuration(name string, fallback time.Duration) time.Duration {
-	if d, err := time.ParseDuration(os.Getenv(name)); err == nil {
-		return d
-	}
-	return fallback
+// rounds returns -rounds or, if that flag is unset, short times $SIM_SCALE. It is a count and not a duration, so
+// that a busy machine checks as much as an idle one.
+func rounds(short int) int {
+	scale, _ := strconv.Atoi(os.Getenv("SIM_SCALE"))
+	return cmp.Or(*roundsFlag, short*max(scale, 1))
 }
 
 // firstSeed returns -seed, or a seed based on the current time.
@@ -37,11 +37,11 @@ func firstSeed(t *testing.T) uint64 {
 	return seed
 }
 
-// seeds yields -rounds consecutive seeds or, if that flag is unset, as many as fit in budget.
-func seeds(t *testing.T, budget time.Duration) iter.Seq[uint64] {
+// seeds yields rounds(short) consecutive seeds.
+func seeds(t *testing.T, short int) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		first, start := firstSeed(t), time.Now()
-		for i := 0; i < *roundsFlag || *roundsFlag == 0 && time.Since(start) < budget; i++ {
+		first := firstSeed(t)
+		for i := range rounds(short) {
 			if !yield(first + uint64(i)) {
 				return
 			}
@@ -68,20 +68,12 @@ func TestRandomFaults(t *testing.T) {
 		simulate(t, *replayFlag, planOf(*replayFlag))
 		return
 	}
-	seed, budget := firstSeed(t), *budgetFlag
-	if testing.Short() {
-		budget = 3 * time.Second
-	}
-	all := totals{faults: map[string]int{}}
-	start := time.Now()
+	seed, all := firstSeed(t), totals{faults: map[string]int{}}
 	more := func() bool {
-		switch {
-		case *leadersFlag > 0:
+		if *leadersFlag > 0 {
 			return all.leaders < *leadersFlag
-		case *roundsFlag > 0:
-			return all.runs < *roundsFlag
 		}
-		return time.Since(start) < budget
+		return all.runs < rounds(8)
 	}
 	for ; more(); seed++ {
 		all.add(simulate(t, seed, planOf(seed)))

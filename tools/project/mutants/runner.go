@@ -192,9 +192,9 @@ func (r *runner) exec(ctx context.Context, dir, program string, args ...string) 
 	cmd.Env = append(cmd.Environ(), "HOLDFAST_ROOT="+r.root, "GOWORK="+filepath.Join(dir, "go.work"),
 		"PYTHONPATH="+filepath.Join(dir, "sdk-python/src"))
 	if dir == r.dir {
-		// Let the simulation keep trying seeds until one exposes the bug. Python must not cache
+		// Let the simulation try many more seeds, until one exposes the bug. Python must not cache
 		// bytecode, because two versions of a file can have the same size and timestamp.
-		cmd.Env = append(cmd.Env, "SIM_BUDGET="+(r.opts.timeout/2).String(), "PYTHONDONTWRITEBYTECODE=1")
+		cmd.Env = append(cmd.Env, "SIM_SCALE=30", "PYTHONDONTWRITEBYTECODE=1")
 	}
 	output, err := cmd.CombinedOutput()
 	return string(output), err

@@ -207,6 +207,8 @@ func (a *analysis) walk(root ast.Node, ignored map[ast.Node]bool, visit func(ast
 					skipFunctions(argument, skipped)
 				}
 			}
+		case *ast.FuncType:
+			return false
 		case *ast.SelectorExpr:
 			visit(node)
 			skipped[node.Sel] = true

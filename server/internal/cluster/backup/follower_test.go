@@ -40,12 +40,14 @@ func TestStoppingNodeArchivesItsTail(t *testing.T) {
 
 // HF-24.4
 func TestStoppingLeaderTakesAMissingBaseBackup(t *testing.T) {
-	f := newFixture(t, "c1", t.TempDir())
-	check(t, f.Flush(true))
-	f.advanceTo(5, 0)
-	f.node.compacted.Store(3)
-	check(t, f.Flush(true))
-	f.wantStore("1 5 [1,1] [5,5]")
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, "c1", t.TempDir())
+		check(t, f.Flush(true))
+		f.advanceTo(5, 0)
+		f.node.compacted.Store(3)
+		check(t, f.Flush(true))
+		f.wantStore("1 5 [1,1] [5,5]")
+	})
 }
 
 // HF-24.5

@@ -41,58 +41,62 @@ func TestLoadReachesEveryIndexAndTime(t *testing.T) {
 
 // HF-24.3, HF-24.7
 func TestLoadNeverFallsBackSilently(t *testing.T) {
-	f := newFixture(t, "c1", t.TempDir())
-	f.base()
-	f.advanceTo(9, 0)
-	f.segment(2, 4)
-	f.segment(7, 9)
-	f.wantLoadError(LoadOptions{}, "entries 5 to 6 are missing; --to-index 4")
-	f.wantState(LoadOptions{ToIndex: 4}, 4)
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, "c1", t.TempDir())
+		f.base()
+		f.advanceTo(9, 0)
+		f.segment(2, 4)
+		f.segment(7, 9)
+		f.wantLoadError(LoadOptions{}, "entries 5 to 6 are missing; --to-index 4")
+		f.wantState(LoadOptions{ToIndex: 4}, 4)
 
-	middle := f.segment(5, 6)
-	intact := readFile(t, middle)
-	check(t, os.Truncate(middle, 200))
-	f.wantLoadError(LoadOptions{}, "truncated; --to-index 4")
-	f.wantState(LoadOptions{ToIndex: 4}, 4)
+		middle := f.segment(5, 6)
+		intact := readFile(t, middle)
+		check(t, os.Truncate(middle, 200))
+		f.wantLoadError(LoadOptions{}, "truncated; --to-index 4")
+		f.wantState(LoadOptions{ToIndex: 4}, 4)
 
-	other := newFixture(t, "c2", t.TempDir())
-	other.advanceTo(6, 0)
-	check(t, os.Rename(other.segment(5, 6), middle))
-	f.wantLoadError(LoadOptions{}, "it is from cluster c2")
-	_, err := open(t, middle).Load(t.Context(), LoadOptions{})
-	wantError(t, err, "is a log segment")
+		other := newFixture(t, "c2", t.TempDir())
+		other.advanceTo(6, 0)
+		check(t, os.Rename(other.segment(5, 6), middle))
+		f.wantLoadError(LoadOptions{}, "it is from cluster c2")
+		_, err := open(t, middle).Load(t.Context(), LoadOptions{})
+		wantError(t, err, "is a log segment")
 
-	check(t, os.WriteFile(middle, intact, 0o600))
-	check(t, os.Truncate(f.base(), 200))
-	f.wantLoadError(LoadOptions{}, "--base-index")
-	f.wantState(LoadOptions{BaseIndex: 8}, 9)
+		check(t, os.WriteFile(middle, intact, 0o600))
+		check(t, os.Truncate(f.base(), 200))
+		f.wantLoadError(LoadOptions{}, "--base-index")
+		f.wantState(LoadOptions{BaseIndex: 8}, 9)
+	})
 }
 
 // HF-24.3
 func TestLoadRejectsNewerAndDivergentContent(t *testing.T) {
-	f := newFixture(t, "c1", t.TempDir())
-	path := f.base()
-	f.advanceTo(2, 0)
-	f.node.log[1].Hash++
-	segment := f.segment(2, 2)
-	f.wantLoadError(LoadOptions{}, "the state after entry 2 differs")
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, "c1", t.TempDir())
+		path := f.base()
+		f.advanceTo(2, 0)
+		f.node.log[1].Hash++
+		segment := f.segment(2, 2)
+		f.wantLoadError(LoadOptions{}, "the state after entry 2 differs")
 
-	check(t, os.Remove(segment))
-	frame, err := logcodec.Encode(logcodec.Entry{Version: lockcmd.MaxSemanticsVersion + 1})
-	check(t, err)
-	f.node.log[1].Frame = frame
-	f.segment(2, 2)
-	f.wantLoadError(LoadOptions{}, "from a newer version: entry 2")
+		check(t, os.Remove(segment))
+		frame, err := logcodec.Encode(logcodec.Entry{Version: lockcmd.MaxSemanticsVersion + 1})
+		check(t, err)
+		f.node.log[1].Frame = frame
+		f.segment(2, 2)
+		f.wantLoadError(LoadOptions{}, "from a newer version: entry 2")
 
-	state, err := decodeAll(t, new(decoder), readFile(t, path))
-	check(t, err)
-	state[len("HFSN")]++
-	e, err := newEncoder(t.Context(), f.config.Source.Key)
-	check(t, err)
-	var object bytes.Buffer
-	check(t, e.encode(&object, f.config.Source.header(Base, 0, f.current().base.Point), bytes.NewReader(state)))
-	check(t, os.WriteFile(path, object.Bytes(), 0o600))
-	f.wantLoadError(LoadOptions{}, "from a newer version: snapshot has format")
+		state, err := decodeAll(t, new(decoder), readFile(t, path))
+		check(t, err)
+		state[len("HFSN")]++
+		e, err := newEncoder(t.Context(), f.config.Source.Key)
+		check(t, err)
+		var object bytes.Buffer
+		check(t, e.encode(&object, f.config.Source.header(Base, 0, f.current().base.Point), bytes.NewReader(state)))
+		check(t, os.WriteFile(path, object.Bytes(), 0o600))
+		f.wantLoadError(LoadOptions{}, "from a newer version: snapshot has format")
+	})
 }
 
 // HF-24.8
@@ -122,46 +126,51 @@ func TestLoadDoesNotGuessTheIncarnation(t *testing.T) {
 
 // HF-24.9
 func TestRestoreExceedsMarkedEpochs(t *testing.T) {
-	const aheadOfClock = lockcmd.MaxEpoch - 10
-	f := newFixture(t, "c1", t.TempDir())
-	f.base()
-	restore := func(opts recovery.Options, want uint32) string {
-		opts.Dir = t.TempDir()
-		if opts.Epoch == 0 {
-			_, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), opts)
-			wantError(t, err, fmt.Sprint("must be at least ", want))
+	synctest.Test(t, func(t *testing.T) {
+		const aheadOfClock = lockcmd.MaxEpoch - 10
+		time.Sleep(time.Until(recovery.EpochStart(50)))
+		f := newFixture(t, "c1", t.TempDir())
+		f.base()
+		restore := func(opts recovery.Options, want uint32) string {
+			opts.Dir = t.TempDir()
+			if opts.Epoch == 0 {
+				_, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), opts)
+				wantError(t, err, fmt.Sprint("must be at least ", want))
+			}
+			opts.Epoch, opts.AllowFutureEpoch = want, true
+			report, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), opts)
+			check(t, err)
+			if report.Epoch != want {
+				t.Fatalf("got epoch %d, want %d", report.Epoch, want)
+			}
+			return strings.Join(report.Warnings, " ")
 		}
-		opts.Epoch, opts.AllowFutureEpoch = want, true
-		report, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), opts)
-		check(t, err)
-		if report.Epoch != want {
-			t.Fatalf("got epoch %d, want %d", report.Epoch, want)
+		restore(recovery.Options{Epoch: aheadOfClock}, aheadOfClock)
+		restore(recovery.Options{DryRun: true}, aheadOfClock+1)
+		restore(recovery.Options{}, aheadOfClock+1)
+		f.faults.down.Store(true)
+		if warnings := restore(recovery.Options{}, aheadOfClock+2); !strings.Contains(warnings, "cannot be recorded") {
+			t.Errorf("got %q, want a warning about the marker", warnings)
 		}
-		return strings.Join(report.Warnings, " ")
-	}
-	restore(recovery.Options{Epoch: aheadOfClock}, aheadOfClock)
-	restore(recovery.Options{DryRun: true}, aheadOfClock+1)
-	restore(recovery.Options{}, aheadOfClock+1)
-	f.faults.down.Store(true)
-	if warnings := restore(recovery.Options{}, aheadOfClock+2); !strings.Contains(warnings, "cannot be recorded") {
-		t.Errorf("got %q, want a warning about the marker", warnings)
-	}
+	})
 }
 
 // HF-24.9: a bucket takes an object with the content of a write for that write's own.
 func TestMarkersOfEqualRestoresDiffer(t *testing.T) {
-	const epoch = lockcmd.MaxEpoch - 10
-	f := newFixture(t, "c1", t.TempDir())
-	f.base()
-	var markers [2]string
-	for i := range markers {
-		_, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), recovery.Options{Dir: t.TempDir(), Epoch: epoch, AllowFutureEpoch: true})
-		check(t, err)
-		key := fmt.Sprint(markerPrefix("c1"), epoch)
-		markers[i] = string(readFile(t, f.repo.root.Join(key)))
-		check(t, f.repo.store.Delete(t.Context(), key))
-	}
-	if markers[0] == markers[1] {
-		t.Errorf("got %q twice, want two different markers", markers[0])
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const epoch = lockcmd.MaxEpoch - 10
+		f := newFixture(t, "c1", t.TempDir())
+		f.base()
+		var markers [2]string
+		for i := range markers {
+			_, err := f.repo.Restore(t.Context(), f.wantState(LoadOptions{}, 1), recovery.Options{Dir: t.TempDir(), Epoch: epoch, AllowFutureEpoch: true})
+			check(t, err)
+			key := fmt.Sprint(markerPrefix("c1"), epoch)
+			markers[i] = string(readFile(t, f.repo.root.Join(key)))
+			check(t, f.repo.store.Delete(t.Context(), key))
+		}
+		if markers[0] == markers[1] {
+			t.Errorf("got %q twice, want two different markers", markers[0])
+		}
+	})
 }

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 )
@@ -10,11 +11,13 @@ import (
 // correct node.
 func TestFetchHashesRejectsWrongNode(t *testing.T) {
 	t.Parallel()
-	nodes := startVoters(t, 2)
-	for id, wantOK := range map[string]bool{nodes[1].node.ID(): true, "n-elsewhere": false} {
-		_, err := nodes[0].fetchHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].port.Addr()})
-		if (err == nil) != wantOK {
-			t.Errorf("%s: %v", id, err)
+	synctest.Test(t, func(t *testing.T) {
+		nodes := startVoters(t, 2)
+		for id, wantOK := range map[string]bool{nodes[1].node.ID(): true, "n-elsewhere": false} {
+			_, err := nodes[0].fetchHashes(t.Context(), raftnode.Member{ID: id, Address: nodes[1].port.Addr()})
+			if (err == nil) != wantOK {
+				t.Errorf("%s: %v", id, err)
+			}
 		}
-	}
+	})
 }

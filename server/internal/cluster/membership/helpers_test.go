@@ -13,11 +13,15 @@ import (
 
 	peerv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/peer/v1/peerv1connect"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/peerport"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode/datadir"
 )
+
+var network memnet.Network
 
 // startVoters returns the managers of n voters, of which the first is the leader. Their background tasks
 // do not run.
@@ -53,10 +57,10 @@ func startManager(t *testing.T, seed *Manager) *Manager {
 	} else {
 		must(dir.Join(seed.node.ClusterID()))
 	}
-	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: dir.NodeID(), ClusterID: dir.ClusterID(), Logger: log})
+	port, err := peerport.Listen(peerport.Config{Listen: "127.0.0.1:0", NodeID: dir.NodeID(), ClusterID: dir.ClusterID(), Logger: log, Network: &network})
 	must(err)
 	t.Cleanup(func() { _ = port.Close() })
-	const timeout = 3 * time.Second // keeps one leader in office on a busy machine
+	const timeout = 3 * time.Second // keeps one leader in office
 	node, err := raftnode.Open(raftnode.Config{
 		Dir: dir, Streams: port.Raft(), Bootstrap: seed == nil, Logger: log,
 		Timing: raftnode.Timing{Heartbeat: timeout, Election: timeout, Lease: timeout},
@@ -102,4 +106,4 @@ func (p peerService) Admin(ctx context.Context, req *peerv1.AdminRequest) (*peer
 	return &peerv1.AdminResponse{}, change(ctx, member.GetNodeId(), member.GetPeerAddress())
 }
 
-var waitFor = poll.Poller{Interval: time.Millisecond, Timeout: 20 * time.Second}.Until
+var waitFor = poll.Poller{Interval: time.Millisecond, Timeout: hang.Limit}.Until

@@ -78,25 +78,27 @@ func TestSlowClockHidesNoEarlierRecords(t *testing.T) {
 
 // HF-17.7
 func TestSearchByTimeReportsClockSteps(t *testing.T) {
-	for skew, want := range map[time.Duration]int{time.Second: 0, longStep: 1, -longStep: 2} {
-		n, start := newNode(t, "n1"), now()
-		for range 2 { // a replay adds nothing
-			n.run(func(l *Log) {
-				c := NewConsumer(l)
-				for i, offset := range []time.Duration{0, skew, skew, 0, 0} {
-					c.Applied(&journal.Entry{Appended: start.Add(offset), Effects: lockcmd.Effects{Index: uint64(i + 1)}})
-				}
-				check(t, l.Sync())
-				q := Query{Category: activity.Locks, Principal: "token:billing"}
-				if got := list(t, l, q); len(got) > 0 {
-					t.Errorf("skew %v: got %v without a period, want nothing", skew, got)
-				}
-				q.Until = start
-				if got := list(t, l, q); len(got) != want || want > 0 && got[0].Action != actionClock {
-					t.Errorf("skew %v: got %v, want %d records of a clock step", skew, got, want)
-				}
-			})
+	synctest.Test(t, func(t *testing.T) {
+		for skew, want := range map[time.Duration]int{time.Second: 0, longStep: 1, -longStep: 2} {
+			n, start := newNode(t, "n1"), now()
+			for range 2 { // a replay adds nothing
+				n.run(func(l *Log) {
+					c := NewConsumer(l)
+					for i, offset := range []time.Duration{0, skew, skew, 0, 0} {
+						c.Applied(&journal.Entry{Appended: start.Add(offset), Effects: lockcmd.Effects{Index: uint64(i + 1)}})
+					}
+					check(t, l.Sync())
+					q := Query{Category: activity.Locks, Principal: "token:billing"}
+					if got := list(t, l, q); len(got) > 0 {
+						t.Errorf("skew %v: got %v without a period, want nothing", skew, got)
+					}
+					q.Until = start
+					if got := list(t, l, q); len(got) != want || want > 0 && got[0].Action != actionClock {
+						t.Errorf("skew %v: got %v, want %d records of a clock step", skew, got, want)
+					}
+				})
+			}
+			wantIntact(t, verify(t, nil, n))
 		}
-		wantIntact(t, verify(t, nil, n))
-	}
+	})
 }

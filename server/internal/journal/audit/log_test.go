@@ -193,31 +193,33 @@ func TestDenialFloodLeavesDetailToOthers(t *testing.T) {
 
 // HF-17.7
 func TestListFiltersWithBoundedWork(t *testing.T) {
-	n := newNode(t, "n1")
-	n.MaxBytes = 4 << 20
-	n.run(func(l *Log) {
-		appendEntries(l, 1, 2200)
-		wantEntries(t, l, 2200)
-		for q, want := range map[Query]int{
-			{Prefix: "jobs/1"}:                                               2,
-			{Prefix: "jobs/1", Action: "lock.release"}:                       1,
-			{Prefix: "jobs/1", Result: "granted"}:                            1,
-			{Principal: "token:bill"}:                                        0,
-			{Namespace: "other"}:                                             0,
-			{Prefix: "jobs", Since: time.Unix(5, 0), Until: time.Unix(8, 0)}: 6,
-		} {
-			q.Category = activity.Locks
-			if got := len(list(t, l, q)); got != want {
-				t.Errorf("%+v: got %d records, want %d", q, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, "n1")
+		n.MaxBytes = 4 << 20
+		n.run(func(l *Log) {
+			appendEntries(l, 1, 2200)
+			wantEntries(t, l, 2200)
+			for q, want := range map[Query]int{
+				{Prefix: "jobs/1"}:                                               2,
+				{Prefix: "jobs/1", Action: "lock.release"}:                       1,
+				{Prefix: "jobs/1", Result: "granted"}:                            1,
+				{Principal: "token:bill"}:                                        0,
+				{Namespace: "other"}:                                             0,
+				{Prefix: "jobs", Since: time.Unix(5, 0), Until: time.Unix(8, 0)}: 6,
+			} {
+				q.Category = activity.Locks
+				if got := len(list(t, l, q)); got != want {
+					t.Errorf("%+v: got %d records, want %d", q, got, want)
+				}
 			}
-		}
-		page, err := l.List(Query{Category: activity.Locks, Prefix: "jobs/1", Limit: 1})
-		if err != nil || len(page.Lines) > 0 || page.NextToken == "" {
-			t.Errorf("got %v, %v; want an empty page with a token", page, err)
-		}
-		if _, err := l.List(Query{Limit: 1, PageToken: page.NextToken}); !errors.Is(err, ErrPageToken) {
-			t.Errorf("token of another category: got %v, want ErrPageToken", err)
-		}
+			page, err := l.List(Query{Category: activity.Locks, Prefix: "jobs/1", Limit: 1})
+			if err != nil || len(page.Lines) > 0 || page.NextToken == "" {
+				t.Errorf("got %v, %v; want an empty page with a token", page, err)
+			}
+			if _, err := l.List(Query{Limit: 1, PageToken: page.NextToken}); !errors.Is(err, ErrPageToken) {
+				t.Errorf("token of another category: got %v, want ErrPageToken", err)
+			}
+		})
 	})
 }
 

@@ -125,74 +125,80 @@ func TestVerifyComparesNodes(t *testing.T) {
 
 // HF-17.3
 func TestGapsAreCoveredByOtherNodes(t *testing.T) {
-	withGap := func(id string, from, to uint64) *node {
-		n := newNode(t, id)
-		n.run(func(l *Log) {
-			appendEntries(l, 1, from-1)
-			l.Skip(from - 1) // the node's own snapshot
-			l.Skip(to)
-			appendEntries(l, to+1, 20)
-		})
-		return n
-	}
-	a, b, c := withGap("a", 5, 10), withGap("b", 9, 15), withGap("c", 1, 8)
-	want := []Missing{{"admin", Range{9, 10}}, {"denials", Range{9, 10}}, {"locks", Range{9, 10}}}
-	if r := verify(t, nil, a, b); !slices.Equal(r.Missing, want) || len(r.Problems) > 0 {
-		t.Errorf("got missing entries %v and problems %v, want only %v", r.Missing, r.Problems, want)
-	}
-	wantIntact(t, verify(t, nil, a, b, c))
+	synctest.Test(t, func(t *testing.T) {
+		withGap := func(id string, from, to uint64) *node {
+			n := newNode(t, id)
+			n.run(func(l *Log) {
+				appendEntries(l, 1, from-1)
+				l.Skip(from - 1) // the node's own snapshot
+				l.Skip(to)
+				appendEntries(l, to+1, 20)
+			})
+			return n
+		}
+		a, b, c := withGap("a", 5, 10), withGap("b", 9, 15), withGap("c", 1, 8)
+		want := []Missing{{"admin", Range{9, 10}}, {"denials", Range{9, 10}}, {"locks", Range{9, 10}}}
+		if r := verify(t, nil, a, b); !slices.Equal(r.Missing, want) || len(r.Problems) > 0 {
+			t.Errorf("got missing entries %v and problems %v, want only %v", r.Missing, r.Problems, want)
+		}
+		wantIntact(t, verify(t, nil, a, b, c))
+	})
 }
 
 // HF-17.4
 func TestEntriesBeforeRecoveryAreNotMissing(t *testing.T) {
-	n := newNode(t, "n1")
-	n.run(func(l *Log) {
-		l.Skip(10)
-		l.Append(11, []activity.Record{{Index: 11, Action: actionRecover}})
-		l.Skip(15)
-		l.Append(16, []activity.Record{{Index: 16, Action: actionRecover}}) // must not hide the second gap
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, "n1")
+		n.run(func(l *Log) {
+			l.Skip(10)
+			l.Append(11, []activity.Record{{Index: 11, Action: actionRecover}})
+			l.Skip(15)
+			l.Append(16, []activity.Record{{Index: 16, Action: actionRecover}}) // must not hide the second gap
+		})
+		r := verify(t, nil, n)
+		want := []Missing{{"admin", Range{12, 15}}, {"denials", Range{12, 15}}, {"locks", Range{12, 15}}}
+		if !slices.Equal(r.Missing, want) || len(r.Problems) > 0 {
+			t.Errorf("got missing entries %v and problems %v, want only %v", r.Missing, r.Problems, want)
+		}
+		if !strings.Contains(strings.Join(r.Unproven, "\n"), "entries 1-10 precede a recovery") {
+			t.Errorf("got %q, want a note about the earlier entries", r.Unproven)
+		}
 	})
-	r := verify(t, nil, n)
-	want := []Missing{{"admin", Range{12, 15}}, {"denials", Range{12, 15}}, {"locks", Range{12, 15}}}
-	if !slices.Equal(r.Missing, want) || len(r.Problems) > 0 {
-		t.Errorf("got missing entries %v and problems %v, want only %v", r.Missing, r.Problems, want)
-	}
-	if !strings.Contains(strings.Join(r.Unproven, "\n"), "entries 1-10 precede a recovery") {
-		t.Errorf("got %q, want a note about the earlier entries", r.Unproven)
-	}
 }
 
 // HF-17.5
 func TestRetentionBySize(t *testing.T) {
-	n := newNode(t, "n1")
-	n.MaxBytes = 128 << 10
-	var exported []Checkpoint
-	n.run(func(l *Log) {
-		l.Append(1, []activity.Record{{Index: 1, Action: "policy.set"}})
-		exported, _ = l.Checkpoints()
-		appendEntries(l, 2, 600)
-		if got := list(t, l, Query{Action: "policy"}); len(got) != 1 {
-			t.Errorf("got %d administrative records after a flood of lock records, want 1", len(got))
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, "n1")
+		n.MaxBytes = 128 << 10
+		var exported []Checkpoint
+		n.run(func(l *Log) {
+			l.Append(1, []activity.Record{{Index: 1, Action: "policy.set"}})
+			exported, _ = l.Checkpoints()
+			appendEntries(l, 2, 600)
+			if got := list(t, l, Query{Action: "policy"}); len(got) != 1 {
+				t.Errorf("got %d administrative records after a flood of lock records, want 1", len(got))
+			}
+		})
+		wantIntact(t, verify(t, exported, n))
+		files, size := n.files(), 0
+		for _, path := range files {
+			size += len(strings.Join(readLines(t, path), ""))
 		}
+		if size < 80<<10 || size > 144<<10 {
+			t.Errorf("got %d bytes, want about %d", size, n.MaxBytes)
+		}
+
+		middle := readLines(t, files[2])
+		check(t, os.Remove(files[2]))
+		wantProblem(t, verify(t, nil, n), files[3]+":1: found sequence number")
+		writeLines(t, files[2], middle...)
+
+		check(t, os.Remove(files[0]))
+		n.MaxBytes *= 2
+		n.run(func(*Log) {}) // a restart must not legitimize the removal
+		wantProblem(t, verify(t, nil, n), "not by retention")
 	})
-	wantIntact(t, verify(t, exported, n))
-	files, size := n.files(), 0
-	for _, path := range files {
-		size += len(strings.Join(readLines(t, path), ""))
-	}
-	if size < 80<<10 || size > 144<<10 {
-		t.Errorf("got %d bytes, want about %d", size, n.MaxBytes)
-	}
-
-	middle := readLines(t, files[2])
-	check(t, os.Remove(files[2]))
-	wantProblem(t, verify(t, nil, n), files[3]+":1: found sequence number")
-	writeLines(t, files[2], middle...)
-
-	check(t, os.Remove(files[0]))
-	n.MaxBytes *= 2
-	n.run(func(*Log) {}) // a restart must not legitimize the removal
-	wantProblem(t, verify(t, nil, n), "not by retention")
 }
 
 // HF-17.5

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/server/internal/dev/memnet"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki"
 	"github.com/holdfast-dev/holdfast/server/internal/security/pki/pkitest"
 	"github.com/holdfast-dev/holdfast/server/internal/wallclock"
@@ -55,10 +56,11 @@ func (s *Store) write(t *testing.T, files contents) {
 // dialEcho connects to an echo server whose side of the connection is made by accept.
 func dialEcho(t *testing.T, accept func(net.Listener) (net.Conn, error)) net.Conn {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	var network memnet.Network
+	l, err := network.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
+	client, err := network.DialContext(t.Context(), "tcp", l.Addr().String())
 	check(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	server, err := accept(l)

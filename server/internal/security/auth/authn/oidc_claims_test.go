@@ -44,7 +44,7 @@ func TestClaimNamesAreCaseSensitive(t *testing.T) {
 	} {
 		t.Run(members, func(t *testing.T) {
 			id := accepts(t, a, bearer(key.signPayload(nil, payload("$valid,"+members))), testPrincipal)
-			if len(id.Groups) > 0 || time.Until(id.Expiry) > time.Hour {
+			if len(id.Groups) > 0 || id.Expiry.After(time.Now().Add(time.Hour)) {
 				t.Errorf("got groups %q and expiry %v, want no groups and at most an hour", id.Groups, id.Expiry)
 			}
 		})

@@ -74,6 +74,8 @@ func TestOption(t *testing.T)          { inBubble(t, nap, 1, func() { nap() }) }
 func TestClosureInBubble(t *testing.T) { f := func() { nap() }; inBubble(t, func() { f() }) }
 func BenchmarkSleep(*testing.B)        { nap() }
 
+func TestFakeInSignature(*testing.T) { _ = func(slowWriter) {} }
+
 func TestTableInBubble(t *testing.T) {
 	for _, c := range cases {
 		inBubble(t, c.run)
