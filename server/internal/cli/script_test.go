@@ -20,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
@@ -89,7 +90,7 @@ func restoreDefaultSignals() {
 }
 
 // testTimeout bounds every wait for an expected event.
-const testTimeout = 30 * time.Second
+const testTimeout = hang.Limit
 
 type clusterKey struct{}
 

@@ -15,6 +15,7 @@ import (
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/supervise"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
 )
 
@@ -22,7 +23,7 @@ import (
 // They check its effect on real processes. watchdog_timing_test.go checks its deadlines in virtual time.
 
 // testTimeout bounds every wait for a real process.
-const testTimeout = 30 * time.Second
+const testTimeout = hang.Limit
 
 // fakeLock is a lockHandle whose expiry the test controls.
 type fakeLock struct {

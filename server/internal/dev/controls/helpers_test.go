@@ -11,6 +11,7 @@ import (
 
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
@@ -18,7 +19,7 @@ import (
 
 const secret = "0123456789abcdef"
 
-var wait = poll.Poller{Interval: 2 * time.Millisecond, Timeout: 20 * time.Second}
+var wait = poll.Poller{Interval: 2 * time.Millisecond, Timeout: hang.Limit}
 
 // node is an in-process node with the controls.
 type node struct {

@@ -23,7 +23,7 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/poll"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 )
 
 // TestMain lets the test binary double as a fake server, or as a parent process to be killed.
@@ -130,7 +130,7 @@ func startTestCluster(t *testing.T, config Config) *Cluster {
 			n.Kill()
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), hang.Limit)
 	defer cancel()
 	if err := c.Start(ctx); err != nil {
 		t.Fatal(err)
@@ -304,7 +304,7 @@ func TestNodesDoNotOutliveTheirParent(t *testing.T) {
 	}
 	_ = parent.Process.Kill()
 	_ = parent.Wait()
-	poll.Poller{Interval: 5 * time.Millisecond, Timeout: 10 * time.Second}.Until(t, "the exit of the orphaned node", func() bool { return hasExited(pid) })
+	hang.Until(t, "the exit of the orphaned node", func() bool { return hasExited(pid) })
 }
 
 // hasExited reports whether a process is gone or a zombie.

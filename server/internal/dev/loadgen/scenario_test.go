@@ -11,6 +11,8 @@ import (
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
 	"github.com/holdfast-dev/holdfast/server/holdfasttest"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/loadgen"
+	"github.com/holdfast-dev/holdfast/server/internal/dev/ports"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 )
 
 // testConfig returns the configuration for a short run against urls.
@@ -228,13 +230,16 @@ func TestFailoverRecordsGapOnRestart(t *testing.T) {
 func TestRunFailsIfServerIsUnreachable(t *testing.T) {
 	t.Parallel()
 	for _, s := range []loadgen.Scenario{loadgen.Uncontended, loadgen.Hold} {
-		c := testConfig(s, "http://127.0.0.1:1")
+		c := testConfig(s, "http://"+ports.For(t))
 		c.Timeout = 50 * time.Millisecond
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second) // shorter than the SDK's 30s default
-		if r, err := loadgen.Run(ctx, c); err == nil || ctx.Err() != nil {
-			t.Errorf("%s: report %+v and %v, want an error in time", s, r, err)
+		connect := c.Connect
+		c.Connect = func(opts ...holdfast.Option) (*holdfast.Client, error) {
+			return connect(append(opts, holdfast.WithCallTimeout(time.Hour))...) // only c.Timeout can end the run
 		}
-		cancel()
+		ctx := hang.Context(t)
+		if r, err := loadgen.Run(ctx, c); err == nil || ctx.Err() != nil {
+			t.Errorf("%s: report %+v and %v, want an error from the timeout", s, r, err)
+		}
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 func TestCheckLeaks(t *testing.T) {
 	t.Parallel()
 	srv := holdfasttest.Start(t)
-	client, err := holdfast.New(holdfast.Endpoints(srv.URL()), holdfast.WithCallTimeout(time.Second))
+	client, err := holdfast.New(holdfast.Endpoints(srv.URL()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,11 @@ func TestCheckLeaks(t *testing.T) {
 
 	srv.Kill()
 	gone := newReport(Config{})
-	keys.checkLeaks(gone, client)
+	impatient, err := holdfast.New(holdfast.Endpoints(srv.URL()), holdfast.WithCallTimeout(100*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys.checkLeaks(gone, impatient)
 	if len(gone.Errors) != 1 || gone.FirstErr() == nil || v.count != 1 {
 		t.Errorf("errors %v, %d violations; want one error and no new violation", gone.Errors, v.count)
 	}
