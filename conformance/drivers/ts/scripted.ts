@@ -6,7 +6,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 
-import type { HandleImpl } from "../../../sdk-ts/dist/esm/api/handle.js";
+import { HandleImpl } from "../../../sdk-ts/dist/esm/api/handle.js";
 import { createNodeClient } from "../../../sdk-ts/dist/esm/api/node_client.js";
 import { createWebClient } from "../../../sdk-ts/dist/esm/api/web_client.js";
 import { webPlatform } from "../../../sdk-ts/dist/esm/platform/browser.js";
@@ -63,7 +63,7 @@ class Transcript {
         await this.time.advance(Number(step.value.maxUs) / 1000, () => this.observations.length > 0);
         break;
       case "collect":
-        (drop(step.value.handle) as HandleImpl).clientRef.collected();
+        collect(step.value.handle);
         break;
       case undefined:
         throw new Error("unknown step");
@@ -103,8 +103,15 @@ class Transcript {
   }
 }
 
+function collect(name: string): void {
+  const handle = drop(name);
+  if (!(handle instanceof HandleImpl)) throw new Error(`${name} is not a handle of the SDK`);
+  handle.clientRef.collected();
+}
+
 function errorOf({ code, message, error: detail }: Status): ConnectError | undefined {
   if (code === 0) return undefined;
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-enum-assignment -- Connect numbers its codes as gRPC does
   const error = new ConnectError(message, code);
   if (detail.length > 0) error.details.push({ type: "holdfast.v1.Error", value: detail });
   return error;

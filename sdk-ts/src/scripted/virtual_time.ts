@@ -51,7 +51,7 @@ export class VirtualTime {
 
   /** Replaces the timers, clocks and jitter of all clients in the process. Returns a function that restores them. */
   install(): () => void {
-    const [timers, { random }] = [{ ...real }, Math];
+    const [timers, random] = [{ ...real }, Math.random.bind(Math)];
     const clear = (timer: VirtualTimer | Timer | undefined): void => {
       if (timer instanceof VirtualTimer) this.#timers.delete(timer);
       else clearTimeout(timer); // it was started earlier

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import * as path from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -13,7 +13,8 @@ import { promisify } from "node:util";
 import { HANG_MS, PACKAGE, PATIENT, ROOT, Server } from "../support/server.js";
 
 const run = promisify(execFile);
-const TSC = path.join(PACKAGE, "node_modules/typescript/bin/tsc");
+/** Checking the compiler's own libraries would take longer than checking the package's declarations. */
+const TSC = [path.join(PACKAGE, "node_modules/typescript/bin/tsc"), "--skipDefaultLibCheck"];
 const EXAMPLES = ["quickstart", "fencing", "election", "pool", "group", "readwrite", "hierarchy", "cached", "web-locks"];
 const README = readFileSync(path.join(PACKAGE, "README.md"), "utf8");
 const INSTALL = `npm pack "$HOLDFAST/sdk-ts" --ignore-scripts && npm install ./holdfast-client-*.tgz`;
@@ -43,7 +44,7 @@ before(async () => {
   const options = ["--strict", "--exactOptionalPropertyTypes", "--target", "es2022"];
   const modules = ["--module", "nodenext", "--lib", "es2023,esnext.disposable,dom", "--types", "node"];
   const files = readdirSync(dir).filter((file) => file.endsWith(".ts"));
-  await run(process.execPath, [TSC, ...options, ...modules, ...files], { cwd: dir }).catch(failWithCompilerOutput);
+  await run(process.execPath, [...TSC, ...options, ...modules, ...files], { cwd: dir }).catch(failWithCompilerOutput);
 });
 
 after(async () => {
@@ -101,7 +102,7 @@ test("the type declarations resolve from CommonJS", async () => {
      void token;`,
   );
   const options = ["--strict", "--noEmit", "--module", "nodenext", "--types", "node"];
-  await run(process.execPath, [TSC, ...options, "--lib", "es2023,esnext.disposable,dom", file], {
+  await run(process.execPath, [...TSC, ...options, "--lib", "es2023,esnext.disposable,dom", file], {
     cwd: dir,
   }).catch(failWithCompilerOutput);
 });
@@ -116,7 +117,7 @@ test("every subpath resolves with the default of TypeScript 5 for --module commo
     .map((subpath, i) => `export * as m${i} from "@holdfast/client${subpath.slice(1)}";`);
   writeFileSync(path.join(dir, "subpaths.cts"), lines.join("\n"));
   const options = ["--module", "commonjs", "--moduleResolution", "node10", "--ignoreDeprecations", "6.0"];
-  await run(process.execPath, [TSC, ...options, "--strict", "--types", "node", "subpaths.cts"], { cwd: dir }).catch(
+  await run(process.execPath, [...TSC, ...options, "--strict", "--types", "node", "subpaths.cts"], { cwd: dir }).catch(
     failWithCompilerOutput,
   );
   await node("subpaths.cjs");
@@ -127,12 +128,17 @@ test("the web entry point type-checks without Node types or the disposable lib",
   writeFileSync(file, `export { createClient } from "@holdfast/client/web";`);
   const compilerOptions = { strict: true, noEmit: true, module: "nodenext", lib: ["es2022", "dom"], types: [] };
   writeFileSync(path.join(dir, "web.json"), JSON.stringify({ compilerOptions, files: [file] }));
-  await run(process.execPath, [TSC, "-p", "web.json"], { cwd: dir }).catch(failWithCompilerOutput);
+  await run(process.execPath, [...TSC, "-p", "web.json"], { cwd: dir }).catch(failWithCompilerOutput);
 });
 
 test("the package includes the license", () => {
   const packed = readFileSync(path.join(dir, "node_modules/@holdfast/client/LICENSE"));
   assert.deepEqual(packed, readFileSync(path.join(ROOT, "LICENSE")));
+});
+
+test("the package leaves out the scripted clock and network", () => {
+  assert.ok(existsSync(path.join(PACKAGE, "dist/esm/scripted")));
+  assert.ok(!existsSync(path.join(dir, "node_modules/@holdfast/client/dist/esm/scripted")));
 });
 
 test("generated and internal modules cannot be imported", async () => {

@@ -54,6 +54,9 @@ class Browser {
         "--disable-gpu",
         "--disable-dev-shm-usage",
         "--no-first-run",
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
         "--remote-debugging-pipe",
         `--user-data-dir=${this.#dir}`,
         "about:blank",
@@ -147,6 +150,7 @@ const page = (url: string): string => `<!doctype html>
 <script type="importmap">${importMap()}</script>
 <script type="module">
   import * as holdfast from "@holdfast/client/web";
+  performance.setResourceTimingBufferSize(100_000); // the modules fill the default buffer
   globalThis.holdfast = holdfast;
   globalThis.client = holdfast.createClient({ endpoints: "${url}", ...${JSON.stringify(PATIENT)} });
   globalThis.ready = true;
@@ -242,7 +246,7 @@ test("a page reuses a cached lock, and gives it up in the middle of a loop of hi
 });
 
 test("explicit owners are reentrant, and concurrent operations are batched", async () => {
-  const reenteredAndBatched = await browser.eval(`(async () => {
+  const [same, calls] = (await browser.eval(`(async () => {
     const owner = client.owner();
     const first = await owner.lock("web/c").acquire();
     const again = await client.lock("web/c").acquire({ owner });
@@ -252,9 +256,10 @@ test("explicit owners are reentrant, and concurrent operations are batched", asy
     await Promise.all(Array.from({ length: 64 }, (_, i) =>
       client.lock("web/many/" + i).using((h) => h.check())));
     const calls = performance.getEntriesByType("resource").length - before;
-    return same && calls < 32;
-  })()`);
-  assert.equal(reenteredAndBatched, true);
+    return [same, calls];
+  })()`)) as [boolean, number];
+  assert.ok(same);
+  assert.ok(calls > 0 && calls < 32, `${calls} calls`);
 });
 
 test("HF-11.5: children of an explicit parent exclude each other", async () => {

@@ -12,7 +12,9 @@ let current: VirtualTime | undefined;
 const waiters = new Map<() => void, () => boolean>();
 
 async function drive(own: VirtualTime): Promise<void> {
-  for (await own.settle(); current === own; await own.settle()) {
+  for (;;) {
+    await own.settle();
+    if (current !== own) return;
     const ready = [...waiters].filter(([, condition]) => condition());
     if (ready.length === 0) own.skipToNextTimer();
     for (const [resolve] of ready) {
