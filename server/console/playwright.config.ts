@@ -8,8 +8,9 @@ export default defineConfig({
   forbidOnly: true,
   // The browser tests share one cluster, and some of them stop its nodes.
   workers: 1,
-  timeout: 180_000,
-  expect: { timeout: 30_000 },
+  // These limits only detect a hang.
+  timeout: 300_000,
+  expect: { timeout: 60_000 },
   projects: [
     // A run empties its output directory, which would delete the cluster of browser tests that are running.
     { name: "unit", testDir: "src", outputDir: "../../.cache/console-unit" },

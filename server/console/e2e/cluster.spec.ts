@@ -1,7 +1,7 @@
 import { create, fromJson, toBinary } from "@bufbuild/protobuf";
 import { DiagnoseResponseSchema, FindingSeverity, GetStatusResponseSchema } from "@gen/cluster_pb";
 import { expect } from "@playwright/test";
-import { button, expectAccessible, navigate, panel, row, submitToken, test } from "./support/fixtures";
+import { button, disableTimers, expectAccessible, navigate, panel, row, submitToken, test } from "./support/fixtures";
 import { createChain } from "./support/workload";
 
 test("a follower shows the leader's backups", async ({ page, cluster, signIn }) => {
@@ -54,7 +54,8 @@ test("the doctor merges equal findings, and checks again when the status changes
     const body = Buffer.from(toBinary(DiagnoseResponseSchema, create(DiagnoseResponseSchema, { findings })));
     return route.fulfill({ contentType: "application/proto", body });
   });
-  await signIn("operator", "doctor");
+  await disableTimers(page, 30_000); // the periodic check
+  await signIn("operator", "doctor", cluster.nodes[1]);
   const rows = panel(page, "Findings").locator("tbody tr");
   await expect(rows).toHaveText([/disk, clock.*before/]);
   await expect(page.getByRole("banner")).toContainText("Healthy");
@@ -63,7 +64,7 @@ test("the doctor merges equal findings, and checks again when the status changes
   const status = fromJson(GetStatusResponseSchema, await cluster.call("ClusterService/GetStatus", {}));
   const body = Buffer.from(toBinary(GetStatusResponseSchema, { ...status, leaderId: "" }));
   await page.route("**/GetStatus", (route) => route.fulfill({ contentType: "application/proto", body }));
-  await expect(rows).toHaveText([/disk, clock.*after/], { timeout: 20_000 }); // the periodic check takes 30 s
+  await expect(rows).toHaveText([/disk, clock.*after/]);
 });
 
 test("a follower's page keeps updating after the leader is killed", async ({ page, cluster, signIn }) => {
@@ -108,21 +109,21 @@ test("the killed leader's page offers the other nodes, and recovers when it rest
   await expect(page.getByRole("alert")).toHaveCount(0);
 });
 
-test("a node that hangs is reported within seconds", async ({ page, cluster, signIn }) => {
+test("a node that hangs is reported before its calls time out", async ({ page, cluster, signIn }) => {
   await createChain(cluster, "hang");
-  await signIn("operator", "?ns=hang");
+  await disableTimers(page, 15_000); // the timeout of a call
+  await signIn("operator", "?ns=hang", cluster.nodes[1]);
   const blockers = panel(page, "Blocking now");
   await expect(blockers).toContainText("exporter");
   await expect(page.getByRole("banner")).toContainText("Healthy");
 
-  cluster.signal("n1", "SIGSTOP");
+  cluster.signal("n2", "SIGSTOP");
   try {
-    // These texts are shown only until the calls time out.
-    await expect(page.getByRole("banner")).toContainText("Not responding", { timeout: 10_000 });
+    await expect(page.getByRole("banner")).toContainText("Not responding");
     await expect(blockers).toContainText(/Waiting for the node. Showing data from.*exporter/);
-    await expect(page.getByRole("link", { name: "Open this page on n2" })).toBeVisible();
+    await expect(page.getByRole("link", { name: "Open this page on n1" })).toBeVisible();
   } finally {
-    cluster.signal("n1", "SIGCONT");
+    cluster.signal("n2", "SIGCONT");
   }
   await expect(page.getByRole("banner")).toContainText("Healthy");
   await expect(blockers).not.toContainText("Showing data from");

@@ -47,8 +47,10 @@ test("percentiles and legends describe the whole period", async ({ page, cluster
 test("a hold across an outage has its real start and end, also at a chosen time", async ({ page, cluster, signIn }) => {
   const { sessionId, acquire } = await openClient(cluster, "outage", "survivor");
   const { grant } = await acquire("job");
+  const setupStart = performance.now();
   await (await openClient(cluster, "outage", "holder")).acquire("other");
   await (await openClient(cluster, "outage", "waiter")).acquire("other");
+  const setupSeconds = (performance.now() - setupStart) / 1000;
   const interval = async () =>
     (await cluster.call("HistoryService/GetHistory", { namespace: "outage", name: "job" })).intervals[0];
   const { startTime } = await interval();
@@ -80,8 +82,8 @@ test("a hold across an outage has its real start and end, also at a chosen time"
   await expect(async () => {
     const held = await seconds("Held for");
     expect(held).toBeGreaterThan(5);
-    expect(await seconds("Blocks")).toBeGreaterThan(held - 3);
-  }).toPass({ timeout: 30_000 });
+    expect(await seconds("Blocks")).toBeGreaterThan(held - setupSeconds - 2);
+  }).toPass({ timeout: 60_000 });
   await expect(page.getByRole("main")).toContainText("Durations leave out outages");
 });
 

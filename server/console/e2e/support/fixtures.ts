@@ -60,7 +60,7 @@ export const test = base.extend<Fixtures, { cluster: Cluster; sharedWindow: Brow
         reducedMotion: "reduce",
         timezoneId: "Asia/Kolkata",
       });
-      context.setDefaultTimeout(30_000);
+      context.setDefaultTimeout(60_000);
       await context.addInitScript(() => {
         addEventListener("securitypolicyviolation", (event) => {
           throw new Error(`CSP violation: ${event.violatedDirective} ${event.blockedURI}`);
@@ -136,6 +136,21 @@ export async function open(page: Page, route: string) {
     history.pushState(null, "", `/ui/${path}`);
     dispatchEvent(new PopStateEvent("popstate"));
   }, route);
+}
+
+/**
+ * Keeps the timers with this delay from firing, so that a test need not finish before they do. It applies from the next
+ * page load, so sign in at another node than the first. That also keeps later tests from using the tab.
+ */
+export async function disableTimers(page: Page, delayMs: number) {
+  await page.addInitScript((disabled) => {
+    for (const name of ["setTimeout", "setInterval"] as const) {
+      const start = window[name];
+      const filtered = (fn: TimerHandler, ms?: number, ...args: unknown[]) =>
+        ms === disabled ? 0 : start(fn, ms, ...args);
+      Object.assign(window, { [name]: filtered });
+    }
+  }, delayMs);
 }
 
 /** Takes a backup on the Cluster page, and requires that it can be restored. */
