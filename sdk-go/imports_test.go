@@ -40,3 +40,14 @@ func TestAPIDeclaresItsOwnTypes(t *testing.T) {
 		})
 	}
 }
+
+// testing/synctest replaces every clock of package time, but not one that is read with a system call.
+func TestOnlyTheClockMakesSystemCalls(t *testing.T) {
+	for _, dir := range layers {
+		for _, imported := range must[*build.Package](t)(build.ImportDir(dir, 0)).Imports {
+			if strings.HasPrefix(imported, "golang.org/x/sys/") && dir != "internal/clock" {
+				t.Errorf("%s imports %s", dir, imported)
+			}
+		}
+	}
+}
