@@ -300,6 +300,7 @@ func (m *testNode) join(leader *testNode) {
 		m.t.Fatal(err)
 	}
 	eventually(m.t, "promoted", func() bool { return leader.Promote(ctx, m.ID()) == nil })
+	eventually(m.t, "the new voter has the whole log", func() bool { return m.raft.LastIndex() == leader.raft.LastIndex() })
 }
 
 func waitForLeader(t testing.TB, members []*testNode) *testNode {

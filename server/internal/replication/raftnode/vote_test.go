@@ -45,6 +45,7 @@ func TestVoteForUnknownCandidateDependsOnLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		members := startCluster(t, nil)
 		voter := members[2]
+		eventually(t, "the voter knows that it is current", voter.guard.Proven)
 		members[0].kill()
 		members[1].kill()
 		eventually(t, "no leader is known", func() bool { return voter.Leaderless() > 0 })
@@ -134,6 +135,7 @@ func TestLearnerRejectsTimeoutNowAfterCandidacyEnds(t *testing.T) {
 		members.Servers[0].Suffrage = raft.Nonvoter
 		for term := uint64(10); term <= 100; term += 10 {
 			h.mustInstall(term, term, h.configWithVoters(3))
+			eventually(t, "the node may campaign", func() bool { return h.guard.Objection() == nil })
 			h.mustTimeoutNow()
 			immediately(t, "the node becomes a candidate", func() bool { return h.Term() == term+1 })
 			h.mustInstall(term+1, term+1, raft.EncodeConfiguration(members))
