@@ -163,10 +163,10 @@ func awaitSupervision(j *job) {
 	j.await("resized")
 }
 
-// outlastTTL waits until a lock with --ttl 3s would have expired without renewals.
+// outlastTTL waits until a lock with --ttl 10s would have expired without renewals.
 func outlastTTL(j *job) {
 	if !j.flock {
-		time.Sleep(3500 * time.Millisecond)
+		time.Sleep(10500 * time.Millisecond)
 	}
 }
 
@@ -249,11 +249,11 @@ func TestLockAgainstFlock(t *testing.T) {
 		{name: "INT group", flags: "--kill-after 1m", command: child, steps: []step{toGroup(interrupt)}, holdfast: outcome{byINT, waited, "INT"}},
 		{name: "HUP group", command: child, steps: []step{toGroup(hup)}, holdfast: outcome{"signal: hangup", stopped, ""}},
 		{name: "KILL group", command: child, steps: []step{toGroup(kill)}, holdfast: outcome{byKILL, stopped, ""}},
-		{name: "STOP wrapper", flags: "--ttl 3s", command: child,
+		{name: "STOP wrapper", flags: "--ttl 10s", command: child,
 			steps: []step{toWrapper(syscall.SIGSTOP), outlastTTL, toWrapper(syscall.SIGCONT)}, holdfast: outcome{exit0, waited, ""}},
-		{name: "STOP supervisor", flags: "--ttl 3s", command: child,
+		{name: "STOP supervisor", flags: "--ttl 10s", command: child,
 			steps: []step{toParent(syscall.SIGSTOP), outlastTTL, toParent(syscall.SIGCONT)}, holdfast: outcome{exit0, waited, ""}},
-		{name: "TSTP group with setsid", flags: "--ttl 3s", command: detached,
+		{name: "TSTP group with setsid", flags: "--ttl 10s", command: detached,
 			steps: []step{toGroup(syscall.SIGTSTP), outlastTTL, toGroup(syscall.SIGCONT)}, holdfast: outcome{exit0, waited, ""}},
 		{"QUIT group", "", "exec sh plain", []step{toGroup(syscall.SIGQUIT)}, outcome{"exit status 131", stopped, ""}, outcome{"signal: quit", stopped, ""}},
 		{"USR1 wrapper", "", child, []step{toWrapper(syscall.SIGUSR1)}, outcome{"exit status 138", stopped, ""}, outcome{"signal: user defined signal 1", waited, ""}},

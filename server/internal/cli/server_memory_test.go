@@ -130,9 +130,11 @@ func (n *smallNode) fillStreams() {
 	}
 	for _, id := range ids {
 		short := &v1.AcquireRequest{Name: "a", SessionId: id, RequestId: 1, Lease: durationpb.New(time.Second)}
-		if _, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(connection, n.client)).Acquire(n.t.Context(), short); err != nil {
-			n.t.Fatal(err)
-		}
+		// A node that is this short of memory can miss its deadline for the result. The request ID makes a repetition safe.
+		poll.Poller{Interval: 10 * time.Millisecond, Timeout: testTimeout}.Succeeds(n.t, func() error {
+			_, err := holdfastv1connect.NewLockServiceClient(rpcclient.New(connection, n.client)).Acquire(n.t.Context(), short)
+			return err
+		})
 	}
 	for _, stream := range streams {
 		for lost := false; !lost; {

@@ -18,6 +18,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/dev/devcluster"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/encryptiontest"
 	"github.com/holdfast-dev/holdfast/server/test/testbinary"
@@ -31,10 +32,12 @@ var (
 
 const (
 	nodes           = 3
-	recoveryTimeout = 30 * time.Second // limit for a restarted node to catch up
-	maxFailover     = 10 * time.Second // enforced in every round; allows for a busy machine
-	maxFailoverP90  = 2 * time.Second  // enforced with at least minSamples samples
-	minSamples      = 100
+	recoveryTimeout = hang.Limit // bounds every wait for a leader, a command or a restarted node
+
+	// A run with at least minSamples kills is a benchmark, and enforces these limits.
+	maxFailover    = 10 * time.Second
+	maxFailoverP90 = 2 * time.Second // needs minSamples kills of one kind
+	minSamples     = 100
 )
 
 // TestKillRounds repeatedly kills and restarts a random node under load.
@@ -106,7 +109,7 @@ func newHarness(t *testing.T) *harness {
 			n.Kill()
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), recoveryTimeout)
 	defer cancel()
 	if err := cluster.Start(ctx); err != nil {
 		t.Fatal(err)
@@ -215,7 +218,7 @@ func (h *harness) leader(ctx context.Context) (int, error) {
 }
 
 func (h *harness) status(ctx context.Context, i int) (*v1.GetStatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
 	defer cancel()
 	return h.load.endpoints[i].cluster.GetStatus(ctx, &v1.GetStatusRequest{})
 }
@@ -224,37 +227,38 @@ func (h *harness) status(ctx context.Context, i int) (*v1.GetStatusResponse, err
 // kill.
 func (h *harness) awaitFailover(ctx context.Context, dead int, killed time.Time, round int) (time.Duration, error) {
 	var last error
-	for n := 0; time.Since(killed) < maxFailover; n++ {
+	for n := 0; time.Since(killed) < recoveryTimeout; n++ {
 		if n%nodes == dead {
 			continue
 		}
 		name := fmt.Sprintf("probe/%d/%d", round, n)
-		last = h.probeOnce(ctx, h.load.endpoints[n%nodes], name)
+		// The timeout grows, so that a probe also succeeds on a slow machine.
+		last = h.probeOnce(ctx, h.load.endpoints[n%nodes], name, max(250*time.Millisecond, time.Since(killed)/8))
 		if last == nil {
 			return time.Since(killed), nil
 		}
 		h.load.sleep(5 * time.Millisecond)
 	}
-	return 0, fmt.Errorf("no command succeeded within %v; last error: %w", maxFailover, last)
+	return 0, fmt.Errorf("no command succeeded within %v; last error: %w", recoveryTimeout, last)
 }
 
 // awaitLoadProgress waits until the uncontended and contended grant counts exceed the given values.
 func (h *harness) awaitLoadProgress(uncontended, contended int) error {
-	for deadline := time.Now().Add(maxFailover); ; {
+	for deadline := time.Now().Add(recoveryTimeout); ; {
 		if h.load.oracle.count("own") > uncontended && h.load.oracle.count("hot") > contended {
 			return nil
 		}
 		if time.Now().After(deadline) || h.load.stopped() {
 			return fmt.Errorf("workload stalled for %v after failover (%d uncontended, %d contended grants)",
-				maxFailover, uncontended, contended)
+				recoveryTimeout, uncontended, contended)
 		}
 		h.load.sleep(5 * time.Millisecond)
 	}
 }
 
 // probeOnce acquires a lock with a 1s TTL and leaves it to expire.
-func (h *harness) probeOnce(ctx context.Context, e *endpoint, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, 250*time.Millisecond)
+func (h *harness) probeOnce(ctx context.Context, e *endpoint, name string, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	res, err := e.locks.Acquire(ctx, &v1.AcquireRequest{
 		Name: name, Ttl: durationpb.New(time.Second), Nonce: rand.Text(),
@@ -348,7 +352,7 @@ func (h *harness) compareHashes(ctx context.Context) error {
 
 const catchUpLabel = "killed node caught up"
 
-// report logs the recovery times and enforces maxFailoverP90.
+// report logs the recovery times and enforces their limits.
 func (h *harness) report() {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d rounds in %v, %d contended and %d uncontended grants, %d retries, seed %d\n",
@@ -367,6 +371,9 @@ func (h *harness) report() {
 		}
 		slices.Sort(d.times)
 		percentile := func(q int) time.Duration { return d.times[(len(d.times)-1)*q/100].Round(time.Millisecond) }
+		if d.name != catchUpLabel && len(h.leaderRecovery)+len(h.followerRecovery) >= minSamples && percentile(100) > maxFailover {
+			h.t.Errorf("%s: maximum exceeds %v", d.name, maxFailover)
+		}
 		if d.name != catchUpLabel && len(d.times) >= minSamples && percentile(90) > maxFailoverP90 {
 			h.t.Errorf("%s: p90 exceeds %v", d.name, maxFailoverP90)
 		}

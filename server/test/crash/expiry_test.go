@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
+	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
 
 var leases = flag.Int("leases", 1, "number of samples per scenario in TestExpiryLatency")
@@ -78,18 +79,15 @@ func (h *harness) measureExpiry(ctx context.Context, extraGrants int, fault func
 		return 0, err
 	}
 	node := h.load.endpoints[(leader+1)%nodes] // a follower, which survives every scenario
-	session, err := node.sessions.OpenSession(ctx, &v1.OpenSessionRequest{Ttl: durationpb.New(leaseTTL)})
+	name, ttl := "last/"+rand.Text(), leaseTTL
+	start, err := holdAndAbandon(ctx, node, name, ttl, extraGrants)
+	// The TTL has to outlast each step of the setup, however slow the machine is.
+	for apierror.Detail(err).GetReason() == v1.ErrorReason_ERROR_REASON_SESSION_EXPIRED {
+		ttl *= 2
+		start, err = holdAndAbandon(ctx, node, name, ttl, extraGrants)
+	}
 	if err != nil {
 		return 0, err
-	}
-	if err := acquireMany(ctx, node, session.GetSessionId(), extraGrants); err != nil {
-		return 0, err
-	}
-	name := "last/" + rand.Text()
-	start := time.Now()
-	got, err := node.locks.Acquire(ctx, &v1.AcquireRequest{Name: name, SessionId: session.GetSessionId()})
-	if err != nil || got.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
-		return 0, fmt.Errorf("holder's acquire: %v, %w", got.GetOutcome(), err)
 	}
 	type grant struct {
 		at      time.Time
@@ -117,7 +115,24 @@ func (h *harness) measureExpiry(ctx context.Context, extraGrants int, fault func
 	if n.err != nil || n.outcome != v1.Outcome_OUTCOME_GRANTED {
 		return 0, fmt.Errorf("waiter's acquire: %v, %w", n.outcome, n.err)
 	}
-	return n.at.Sub(start) - leaseTTL, h.restartStopped(ctx)
+	return n.at.Sub(start) - ttl, h.restartStopped(ctx)
+}
+
+// holdAndAbandon acquires extraGrants locks and then name in a new session. It returns when it sent the last request.
+func holdAndAbandon(ctx context.Context, node *endpoint, name string, ttl time.Duration, extraGrants int) (start time.Time, err error) {
+	session, err := node.sessions.OpenSession(ctx, &v1.OpenSessionRequest{Ttl: durationpb.New(ttl)})
+	if err != nil {
+		return start, err
+	}
+	if err := acquireMany(ctx, node, session.GetSessionId(), extraGrants); err != nil {
+		return start, err
+	}
+	start = time.Now()
+	got, err := node.locks.Acquire(ctx, &v1.AcquireRequest{Name: name, SessionId: session.GetSessionId()})
+	if err != nil || got.GetOutcome() != v1.Outcome_OUTCOME_GRANTED {
+		return start, fmt.Errorf("holder's acquire: %v, %w", got.GetOutcome(), err)
+	}
+	return start, nil
 }
 
 // acquireMany acquires count distinct locks in a session.

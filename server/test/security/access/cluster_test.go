@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/hang"
 	"github.com/holdfast-dev/holdfast/server/internal/poll"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/security/auth/authn"
@@ -18,7 +19,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 )
 
-const testTimeout = 30 * time.Second
+const testTimeout = hang.Limit
 
 // cluster is three secured nodes in this process. Only the third has public metrics.
 type cluster struct {

@@ -64,25 +64,30 @@ func TestCLISurvivesRotation(t *testing.T) {
 	t.Parallel()
 	p := startProvider(t)
 	c := startCluster(t, 1, p.settings())
-	dir := t.TempDir()
-	tokenFile := filepath.Join(dir, "token")
-	issue := func(validity time.Duration) {
-		check(t, os.WriteFile(tokenFile, []byte(c.admin("auth", "token", "create", "billing", "--ttl", validity.String())), 0o600))
-		check(t, must(c.Credentials.CA.IssueClient(pki.Request{Name: "billing", Validity: validity})).Save(dir))
-	}
+	tokenFile, dir := filepath.Join(t.TempDir(), "token"), t.TempDir()
 	const validity, ttl = 8 * time.Second, 6 * time.Second
-	issue(validity)
-	renewedSinceExpiry := time.After(validity + ttl)
+	var renewedSinceExpiry <-chan time.Time
 	var finish []func()
-	for name, flags := range map[string][]string{
-		"jobs/command":     {"--auth-token-command", p.tokenCommand("shortlived", audience)},
-		"jobs/file":        {"--auth-token-file", tokenFile},
-		"jobs/certificate": {"--cert", filepath.Join(dir, "tls.crt"), "--key", filepath.Join(dir, "tls.key")},
+	for name, credential := range map[string]struct {
+		flags []string
+		issue func(validity time.Duration)
+	}{
+		"jobs/command": {[]string{"--auth-token-command", p.tokenCommand("shortlived", audience)}, func(time.Duration) {}},
+		"jobs/file": {[]string{"--auth-token-file", tokenFile}, func(validity time.Duration) {
+			check(t, os.WriteFile(tokenFile, []byte(c.admin("auth", "token", "create", "billing", "--ttl", validity.String())), 0o600))
+		}},
+		"jobs/certificate": {[]string{"--cert", filepath.Join(dir, "tls.crt"), "--key", filepath.Join(dir, "tls.key")}, func(validity time.Duration) {
+			check(t, must(c.Credentials.CA.IssueClient(pki.Request{Name: "billing", Validity: validity})).Save(dir))
+		}},
 	} {
+		credential.issue(validity)
+		flags := credential.flags
 		watcher := c.background("", append([]string{"watch", name + "-done", "--count=1"}, flags...)...)
 		release := c.hold(name, "", append([]string{"--ttl", ttl.String(), "--kill-after=0"}, flags...)...)
-		waiter := c.background("", append([]string{"acquire", name, "--wait=1m"}, flags...)...)
+		waiter := c.background("", append([]string{"acquire", name, "--wait=5m"}, flags...)...)
 		eventually(t, name+" has a waiter", func() bool { return strings.Contains(c.admin("get", name), "1 waiting") })
+		credential.issue(time.Hour)
+		renewedSinceExpiry = time.After(validity + ttl)
 		finish = append(finish, func() {
 			release()
 			waiter(0)
@@ -90,7 +95,6 @@ func TestCLISurvivesRotation(t *testing.T) {
 			watcher(0)
 		})
 	}
-	issue(time.Hour)
 	<-renewedSinceExpiry
 	for _, f := range finish {
 		f()

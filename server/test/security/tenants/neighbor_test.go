@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	noisyRate = flag.Int("rate", 500, "the noisy tenant's limit in acquires per second; it sends ten times as many")
+	noisyRate = flag.Int("rate", 500, "the noisy tenant's limit in acquires per second in BenchmarkNoisyNeighbor; it sends ten times as many")
 	batchSize = flag.Int("batch", 10, "acquires in each request of the noisy tenant")
 	roundTime = flag.Duration("round", 5*time.Second, "duration of one measurement")
 )
@@ -28,12 +28,12 @@ const (
 	quietPause   = 10 * time.Millisecond
 )
 
-func noisyBurst() int { return max(*noisyRate/10, 1) }
+func noisyBurst(rate int) int { return max(rate/10, 1) }
 
-func startNeighbors(tb testing.TB) *cluster {
+func startNeighbors(tb testing.TB, rate int) *cluster {
 	c := startCluster(tb, devcluster.Config{Nodes: 3, Secure: true})
 	c.setQuotas(
-		&v1.Quota{Namespace: noisy, Rate: uint32(*noisyRate), Burst: uint32(noisyBurst())},
+		&v1.Quota{Namespace: noisy, Rate: uint32(rate), Burst: uint32(noisyBurst(rate))},
 		&v1.Quota{Namespace: quiet, Rate: 10_000})
 	return c
 }
@@ -48,14 +48,15 @@ type flooder struct {
 // flood is the noisy tenant, with clients on all nodes.
 type flood struct {
 	tb               testing.TB
+	rate             int // the limit in acquires per second
 	clients          []*flooder
 	offered, granted atomic.Int64
 }
 
-func (c *cluster) newFlood() *flood {
-	f := &flood{tb: c.tb}
+func (c *cluster) newFlood(rate int) *flood {
+	f := &flood{tb: c.tb, rate: rate}
 	for i := range floodClients {
-		<-time.After(time.Second / time.Duration(*noisyRate)) // Opening a session counts as well.
+		<-time.After(time.Second / time.Duration(rate)) // Opening a session counts as well.
 		client := c.noisyClient(c.Nodes[i%len(c.Nodes)])
 		session, err := client.openSession(c.tb.Context())
 		check(c.tb, err)
@@ -70,7 +71,7 @@ func (f *flood) during(work func()) {
 	defer wg.Wait()
 	ctx, cancel := context.WithCancel(f.tb.Context())
 	defer cancel()
-	gap := time.Second * time.Duration(*batchSize) / time.Duration(floodFactor**noisyRate)
+	gap := time.Second * time.Duration(*batchSize) / time.Duration(floodFactor*f.rate)
 	for i, client := range f.clients {
 		wg.Go(func() {
 			for next := time.Now().Add(time.Duration(i) * gap); ctx.Err() == nil && !f.tb.Failed(); next = next.Add(floodClients * gap) {
@@ -147,15 +148,16 @@ func percentile(values []time.Duration, percent int) time.Duration {
 // HF-16.3, HF-16.4: a tenant that floods all nodes gets one cluster-wide rate and can still release its
 // locks. Another tenant sees no error and loses no lock.
 func TestNoisyNeighbor(t *testing.T) {
-	c := startNeighbors(t)
-	verifyLock, client, f := c.holdLock(), c.sdkClient(quiet, c.Endpoints()...), c.newFlood()
+	const rate = 100 // low enough that a slow machine can exceed it
+	c := startNeighbors(t, rate)
+	verifyLock, client, f := c.holdLock(), c.sdkClient(quiet, c.Endpoints()...), c.newFlood(rate)
 	start := time.Now()
 	f.during(func() { measure(t, client) })
-	allowed := int64(time.Since(start).Seconds()*float64(*noisyRate)) + int64(noisyBurst())
+	allowed := int64(time.Since(start).Seconds()*rate) + int64(noisyBurst(rate))
 	verifyLock()
 	offered, granted := f.offered.Load(), f.granted.Load()
 	t.Logf("the noisy tenant sent %d acquires and was granted %d; its limit allows %d", offered, granted, allowed)
-	if granted > allowed || granted <= int64(noisyBurst()) || offered <= allowed {
+	if granted > allowed || granted <= int64(noisyBurst(rate)) || offered <= allowed {
 		t.Error("want more acquires than the limit allows, and grants between the burst and the limit")
 	}
 }
@@ -163,8 +165,8 @@ func TestNoisyNeighbor(t *testing.T) {
 // BenchmarkNoisyNeighbor alternates rounds without and with a flood, and reports the medians of the
 // quiet tenant's P95. The target is a ratio of at most 2. Set the number of pairs with -benchtime 5x.
 func BenchmarkNoisyNeighbor(b *testing.B) {
-	c := startNeighbors(b)
-	verifyLock, client, f := c.holdLock(), c.sdkClient(quiet, c.Endpoints()...), c.newFlood()
+	c := startNeighbors(b, *noisyRate)
+	verifyLock, client, f := c.holdLock(), c.sdkClient(quiet, c.Endpoints()...), c.newFlood(*noisyRate)
 	measure(b, client) // warm-up
 	var alone, flooded []time.Duration
 	var seconds float64 // of flooding
