@@ -3,13 +3,15 @@ package redisproxy
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestExpireTimesBecomeTTLs(t *testing.T) {
-	c := start(t).dial()
-	now := time.Now().Unix()
-	c.run(fmt.Sprintf(`
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t).dial()
+		now := time.Now().Unix()
+		c.run(fmt.Sprintf(`
 		SET k v NX PXAT %d -> +OK
 		TTL k -> :1##
 		PEXPIREAT k %d -> :1
@@ -24,11 +26,13 @@ func TestExpireTimesBecomeTTLs(t *testing.T) {
 		TTL k -> :4##
 		SET other v NX EXAT 5 -> -ERR the expire time 5 has passed...
 		EXISTS other -> :0`, (now+190)*1000, (now+290)*1000, now+390, now+490))
+	})
 }
 
 func TestOptionsThatDependOnTheTTL(t *testing.T) {
-	c := start(t, func(c *Config) { c.DefaultTTL = time.Minute }).dial()
-	c.run(`
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, func(c *Config) { c.DefaultTTL = time.Minute }).dial()
+		c.run(`
 		SETNX k v -> :1
 		EXPIRE k 190 XX -> :0
 		EXPIRE k 190 GT -> :0
@@ -44,29 +48,34 @@ func TestOptionsThatDependOnTheTTL(t *testing.T) {
 		EXPIRE k 5 NX GT -> -ERR NX and XX, GT or LT options...
 		EXPIRE k 5 LT GT -> -ERR GT and LT options...
 		EXPIRE k 5 soon -> -ERR Unsupported option soon`)
-	const readOnly = "#!lua flags=no-writes\n"
-	c.expect(`\$v`, "EVAL", readOnly+`return redis.call("get", "k")`, "0")
-	c.expect("-ERR Write commands are not allowed...", "EVAL", readOnly+`return redis.call("del", "k")`, "0")
-	c.run(`DELEX k -> :1`)
+		const readOnly = "#!lua flags=no-writes\n"
+		c.expect(`\$v`, "EVAL", readOnly+`return redis.call("get", "k")`, "0")
+		c.expect("-ERR Write commands are not allowed...", "EVAL", readOnly+`return redis.call("del", "k")`, "0")
+		c.run(`DELEX k -> :1`)
+	})
 }
 
 // These are the commands that the library chooses for the version that the proxy reports.
 func TestCommandsOfStackExchangeRedis(t *testing.T) {
-	start(t).dial().run(`
+	synctest.Test(t, func(t *testing.T) {
+		start(t).dial().run(`
 		INFO server -> $...redis_version:8.4...
 		SUBSCRIBE __Booksleeve_MasterChanged -> -ERR pub/sub is not supported...
 		SET k v EX 100 NX -> +OK
 		SET k v IFEQ v EX 200 -> +OK
 		DELEX k IFEQ v -> :1`)
+	})
 }
 
 func TestRefusedSubscriptionEndsTheConnection(t *testing.T) {
-	f := start(t)
-	for _, command := range []string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"} {
-		c := f.dial()
-		c.expect("-ERR pub/sub is not supported...", command+" channel")
-		if got := c.read(); got != "closed" {
-			t.Errorf("after %s: got %q, want the connection closed", command, got)
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t)
+		for _, command := range []string{"SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE"} {
+			c := f.dial()
+			c.expect("-ERR pub/sub is not supported...", command+" channel")
+			if got := c.read(); got != "closed" {
+				t.Errorf("after %s: got %q, want the connection closed", command, got)
+			}
 		}
-	}
+	})
 }

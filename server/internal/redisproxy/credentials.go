@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// defaultCredentialCheck is how often the credential of an open connection is verified again.
-const defaultCredentialCheck = 10 * time.Second
+// credentialCheckInterval is how often the credential of an open connection is verified again.
+const credentialCheckInterval = 10 * time.Second
 
 // watchCredential closes the connections of a credential that has been revoked or has expired, so that their next
 // command does not have to fail first. It returns when ctx is done. An expiry in the past is ignored.
 func (s *Server) watchCredential(ctx context.Context, b *backend, expiry time.Time) {
 	for {
-		wait := s.credentialCheck
+		wait := credentialCheckInterval
 		if left := time.Until(expiry); left > 0 { // only a hint, because the cluster's clock decides
 			wait = min(wait, left)
 		}

@@ -58,13 +58,12 @@ type Config struct {
 
 // Server is a proxy. It is safe for concurrent use.
 type Server struct {
-	config          Config
-	metrics         *metrics
-	newCredentials  chan struct{} // see maxNewCredentials
-	warnings        rate.Sometimes
-	clusterID       atomic.Pointer[string] // of the endpoints; set once, by verifyCluster
-	epochs          epochTracker
-	credentialCheck time.Duration
+	config         Config
+	metrics        *metrics
+	newCredentials chan struct{} // see maxNewCredentials
+	warnings       rate.Sometimes
+	clusterID      atomic.Pointer[string] // of the endpoints; set once, by verifyCluster
+	epochs         epochTracker
 
 	mu          sync.Mutex
 	connections int
@@ -79,7 +78,7 @@ type Server struct {
 func New(config Config) *Server {
 	return &Server{
 		config: config, metrics: newMetrics(), newCredentials: make(chan struct{}, maxNewCredentials),
-		warnings: rate.Sometimes{Interval: 10 * time.Second}, credentialCheck: defaultCredentialCheck,
+		warnings: rate.Sometimes{Interval: 10 * time.Second}, anonymous: tenant{turn: new(sync.Mutex)},
 		tenants: map[string]*tenant{}, backends: map[[sha256.Size]byte]*backend{},
 		verifiers: map[credentials.TokenSource]*holdfast.RPCClient{},
 	}

@@ -1,21 +1,15 @@
 package redisproxy
 
 import (
-	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"path"
-	"regexp"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -23,159 +17,11 @@ import (
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
 	holdfast "github.com/holdfast-dev/holdfast/sdk-go"
-	"github.com/holdfast-dev/holdfast/server/holdfasttest"
-	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
-	"github.com/holdfast-dev/holdfast/server/internal/rpc/rpcclient"
 )
-
-const (
-	acquireScript = `for _, k in ipairs(KEYS) do if redis.call("exists", k) == 1 then return 0 end; end
-		for _, k in ipairs(KEYS) do redis.call("set", k, ARGV[1], "PX", ARGV[2]) end return #KEYS`
-	// obtainScript reads before it acquires, and extends a lock that has the same value.
-	obtainScript = `local holder = redis.call("get", KEYS[1])
-		if holder and holder ~= ARGV[1] then return 0 end redis.call("set", KEYS[1], ARGV[1], "PX", ARGV[2]) return 1`
-	extendScript  = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("pexpire", KEYS[1], ARGV[2]) end return 0`
-	releaseScript = `local n = 0 for _, k in ipairs(KEYS) do
-		if redis.call("get", k) == ARGV[1] then n = n + redis.pcall("del", k) end; end return n`
-)
-
-// fixture is a node, a proxy and an SDK client.
-type fixture struct {
-	*testing.T
-	node    *holdfasttest.Server
-	proxy   *Server
-	address string
-	sdk     *holdfast.Client
-	stop    func()
-	// intercept, if set, handles the proxy's RPCs. send forwards the request.
-	intercept atomic.Pointer[func(method string, send func() (*http.Response, error)) (*http.Response, error)]
-}
-
-func (f *fixture) RoundTrip(req *http.Request) (*http.Response, error) {
-	send := func() (*http.Response, error) { return http.DefaultTransport.RoundTrip(req) }
-	if intercept := f.intercept.Load(); intercept != nil {
-		return (*intercept)(path.Base(req.URL.Path), send)
-	}
-	return send()
-}
-
-func (f *fixture) onRPC(intercept func(method string, send func() (*http.Response, error)) (*http.Response, error)) {
-	f.intercept.Store(&intercept)
-}
-
-func start(t *testing.T, adjust ...func(*Config)) *fixture {
-	t.Parallel()
-	f := &fixture{T: t, node: holdfasttest.Start(t)}
-	endpoint := holdfast.Endpoints(f.node.URL())
-	config := Config{
-		Cluster: []holdfast.Option{endpoint, holdfast.WithTransport(func() http.RoundTripper { return f })}, Timeout: 10 * time.Second,
-		MaxExtension: DefaultMaxExtension, MaxConnections: DefaultMaxConnections, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
-	}
-	for _, change := range adjust {
-		change(&config)
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	f.check(err)
-	f.proxy, f.address = New(config), listener.Addr().String()
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		f.proxy.Serve(ctx, listener)
-	}()
-	f.stop = cancel
-	f.sdk, err = holdfast.New(endpoint)
-	f.check(err)
-	t.Cleanup(func() {
-		f.sdk.Close(context.Background(), holdfast.ReleaseLocks())
-		cancel()
-		<-done
-	})
-	return f
-}
-
-func (f *fixture) check(err error) {
-	f.Helper()
-	if err != nil {
-		f.Fatal(err)
-	}
-}
-
-type client struct {
-	*fixture
-	socket net.Conn
-	r      *bufio.Reader
-}
-
-func (f *fixture) dial() *client {
-	socket, err := net.Dial("tcp", f.address)
-	f.check(err)
-	f.Cleanup(func() { socket.Close() })
-	f.check(socket.SetDeadline(time.Now().Add(time.Minute)))
-	return &client{f, socket, bufio.NewReader(socket)}
-}
-
-// do sends the words of a command, of which those with @ stand for the scripts. It returns the
-// reply on one line, with the prefix of each value but no lengths of strings.
-func (c *client) do(command string, more ...any) string {
-	c.Helper()
-	scripts := map[string]string{"@acquire": acquireScript, "@obtain": obtainScript, "@extend": extendScript, "@release": releaseScript}
-	var args []any
-	for word := range strings.FieldsSeq(command) {
-		if source, ok := scripts[word]; ok {
-			word = source
-		}
-		args = append(args, word)
-	}
-	c.check(wire.WriteReply(c.socket, 2, append(args, more...)))
-	return c.read()
-}
-
-func (c *client) read() string {
-	line, err := c.r.ReadString('\n')
-	if err != nil {
-		return "closed"
-	}
-	line = strings.TrimSuffix(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:])
-	switch line[0] {
-	case '$':
-		if n < 0 {
-			return "nil"
-		}
-		text := make([]byte, n+2)
-		_, err := io.ReadFull(c.r, text)
-		c.check(err)
-		return "$" + string(text[:n])
-	case '%':
-		n *= 2
-		fallthrough
-	case '*':
-		for range n {
-			line += " " + c.read()
-		}
-	}
-	return line
-}
-
-func (c *client) expect(want, command string, more ...any) {
-	c.Helper()
-	if got := c.do(command, more...); !regexp.MustCompile("^(?s:" + strings.ReplaceAll(want, "...", ".*") + ")$").MatchString(got) {
-		c.Errorf("%s %q: got %q, want %q", command, more, got, want)
-	}
-}
-
-// run checks lines of the form "command -> reply". In a reply, ... matches any text and # any digit.
-func (c *client) run(transcript string) {
-	c.Helper()
-	for line := range strings.Lines(strings.TrimSpace(transcript)) {
-		command, want, _ := strings.Cut(strings.TrimSpace(line), " -> ")
-		c.expect(strings.NewReplacer(`\.\.\.`, "...", "#", `\d`).Replace(regexp.QuoteMeta(want)), command)
-	}
-}
 
 func TestLockCommands(t *testing.T) {
-	start(t).dial().run(`
+	synctest.Test(t, func(t *testing.T) {
+		start(t).dial().run(`
 		GET k -> nil
 		PTTL k -> :-2
 		SET k a NX PX 100000 -> +OK
@@ -207,10 +53,12 @@ func TestLockCommands(t *testing.T) {
 		SET k e NX EX 100 -> +OK
 		PEXPIRE k 0 -> :1
 		DEL k -> :0`)
+	})
 }
 
 func TestKeysThatAreSetTogetherFormOneLock(t *testing.T) {
-	start(t).dial().run(`
+	synctest.Test(t, func(t *testing.T) {
+		start(t).dial().run(`
 		EVAL @acquire 2 a b v 100000 -> :2
 		EVAL @acquire 2 b c w 100000 -> :0
 		EXISTS c -> :0
@@ -222,11 +70,13 @@ func TestKeysThatAreSetTogetherFormOneLock(t *testing.T) {
 		EXISTS a b c -> :3
 		EVAL @release 2 a b v -> :2
 		EXISTS a b c -> :1`)
+	})
 }
 
 func TestRefusalsExplainAndChangeNothing(t *testing.T) {
-	c := start(t).dial()
-	c.run(`
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t).dial()
+		c.run(`
 		SET held a NX EX 100 -> +OK
 		SET k v -> -ERR cannot set a key unconditionally...separate Redis client...
 		SETEX k 60 v -> -ERR cannot set a key unconditionally...
@@ -245,27 +95,29 @@ func TestRefusalsExplainAndChangeNothing(t *testing.T) {
 		SET k v NX EX 100 -> -ERR transactions are not supported...
 		EXEC -> -ERR transactions are not supported...
 		EVAL return 2 k -> -ERR the number of keys...`)
-	c.expect("-ERR the value has 1001 bytes...", "SET k", strings.Repeat("x", maxValueBytes+1), "NX", "EX", "100")
-	const acquire = `redis.call("set", "k", "v", "NX", "EX", 100) `
-	for source, want := range map[string]string{
-		acquire + `error("late")`:                                       "-ERR the script failed and had no effect: script:1: late",
-		acquire + `redis.pcall("incr", "counter")`:                      "-ERR unknown command 'incr'...",
-		acquire + `redis.call("del", "held")`:                           "-ERR the command or script had no effect...",
-		acquire + `redis.call("set", "j", "w", "NX", "EX", 100)`:        "-ERR the command or script had no effect...",
-		`if redis.call("exists", "guard") == 0 then ` + acquire + `end`: "-ERR the command or script had no effect...",
-		acquire + `return redis.call("holdfast.token", "k", "v")`:       "-ERR the token is not known...",
-		`for i = 1, 65 do redis.call("exists", i) end`:                  "-ERR a command or script can use at most 64 keys",
-	} {
-		c.expect(want, "EVAL", source, "0")
-	}
-	c.run(`MGET k held j -> *3 nil $a nil`)
+		c.expect("-ERR the value has 1001 bytes...", "SET k", strings.Repeat("x", maxValueBytes+1), "NX", "EX", "100")
+		const acquire = `redis.call("set", "k", "v", "NX", "EX", 100) `
+		for source, want := range map[string]string{
+			acquire + `error("late")`:                                       "-ERR the script failed and had no effect: script:1: late",
+			acquire + `redis.pcall("incr", "counter")`:                      "-ERR unknown command 'incr'...",
+			acquire + `redis.call("del", "held")`:                           "-ERR the command or script had no effect...",
+			acquire + `redis.call("set", "j", "w", "NX", "EX", 100)`:        "-ERR the command or script had no effect...",
+			`if redis.call("exists", "guard") == 0 then ` + acquire + `end`: "-ERR the command or script had no effect...",
+			acquire + `return redis.call("holdfast.token", "k", "v")`:       "-ERR the token is not known...",
+			`for i = 1, 65 do redis.call("exists", i) end`:                  "-ERR a command or script can use at most 64 keys",
+		} {
+			c.expect(want, "EVAL", source, "0")
+		}
+		c.run(`MGET k held j -> *3 nil $a nil`)
+	})
 }
 
 func TestOperatorOptions(t *testing.T) {
-	f := start(t, func(c *Config) { c.DefaultTTL, c.AllowTestCommands = time.Hour, true })
-	h, err := f.sdk.Lock("sdk").Acquire(t.Context())
-	f.check(err)
-	f.dial().run(`
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(c *Config) { c.DefaultTTL, c.AllowTestCommands = time.Hour, true })
+		h, err := f.sdk.Lock("sdk").Acquire(t.Context())
+		f.check(err)
+		f.dial().run(`
 		SETNX k a -> :1
 		SETNX k b -> :0
 		TTL k -> :-1
@@ -275,12 +127,14 @@ func TestOperatorOptions(t *testing.T) {
 		GET k -> $b
 		FLUSHDB -> +OK
 		MGET k sdk -> *2 nil $holdfast: taken...`)
-	f.check(h.Release(t.Context()))
+		f.check(h.Release(t.Context()))
+	})
 }
 
 func TestHandshake(t *testing.T) {
-	c := start(t).dial()
-	c.run(`
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t).dial()
+		c.run(`
 		AUTH any-password -> +OK
 		HELLO 4 -> -NOPROTO...
 		HELLO -> *14 $server $redis ...
@@ -290,58 +144,62 @@ func TestHandshake(t *testing.T) {
 		SELECT 9 -> +OK
 		INFO -> $...loading:0...
 		EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0 -> -NOSCRIPT...`)
-	c.expect(`\$e0e1f9fabfc9d4800c877a703b823ac0578ff8db`, "SCRIPT LOAD", "return 1")
-	c.run(`
+		c.expect(`\$e0e1f9fabfc9d4800c877a703b823ac0578ff8db`, "SCRIPT LOAD", "return 1")
+		c.run(`
 		SCRIPT EXISTS E0E1F9FABFC9D4800C877A703B823AC0578FF8DB 00 -> *2 :1 :0
 		EVALSHA e0e1f9fabfc9d4800c877a703b823ac0578ff8db 0 -> :1
 		QUIT -> +OK`)
-	if got := c.read(); got != "closed" {
-		t.Errorf("got %q after QUIT", got)
-	}
+		if got := c.read(); got != "closed" {
+			t.Errorf("got %q after QUIT", got)
+		}
+	})
 }
 
 func TestRedisAndSDKClientsExcludeEachOther(t *testing.T) {
-	f := start(t)
-	c := f.dial()
-	for key, name := range map[string]string{"orders/42": "orders/42", "lock:a b": "lock:a b", "/x\xff": holdfast.EscapeSegment("/x\xff")} {
-		c.expect(`\+OK`, "SET", key, "\x00\xff", "NX", "EX", "100")
-		if _, ok, err := f.sdk.Lock(name).TryAcquire(t.Context()); ok || err != nil {
-			t.Errorf("TryAcquire(%q): got %v, %v", name, ok, err)
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t)
+		c := f.dial()
+		for key, name := range map[string]string{"orders/42": "orders/42", "lock:a b": "lock:a b", "/x\xff": holdfast.EscapeSegment("/x\xff")} {
+			c.expect(`\+OK`, "SET", key, "\x00\xff", "NX", "EX", "100")
+			if _, ok, err := f.sdk.Lock(name).TryAcquire(t.Context()); ok || err != nil {
+				t.Errorf("TryAcquire(%q): got %v, %v", name, ok, err)
+			}
+			lock, err := f.sdk.GetLock(t.Context(), name)
+			f.check(err)
+			holder, address := lock.Holders[0], c.socket.LocalAddr().String()
+			if want := "Redis client " + address + `, value "\x00\xff"`; holder.Metadata != want || holder.Owner != address {
+				t.Errorf("got holder %+v, want the metadata %s", holder, want)
+			}
+			c.expect(fmt.Sprint(":", holder.Grant.Token), "HOLDFAST.TOKEN", key, "\x00\xff")
+			c.expect(":1", "DEL", key)
 		}
-		lock, err := f.sdk.GetLock(t.Context(), name)
+		h, err := f.sdk.Lock("orders").Shared().Acquire(t.Context())
 		f.check(err)
-		holder, address := lock.Holders[0], c.socket.LocalAddr().String()
-		if want := "Redis client " + address + `, value "\x00\xff"`; holder.Metadata != want || holder.Owner != address {
-			t.Errorf("got holder %+v, want the metadata %s", holder, want)
-		}
-		c.expect(fmt.Sprint(":", holder.Grant.Token), "HOLDFAST.TOKEN", key, "\x00\xff")
-		c.expect(":1", "DEL", key)
-	}
-	h, err := f.sdk.Lock("orders").Shared().Acquire(t.Context())
-	f.check(err)
-	c.run(`
+		c.run(`
 		SET orders v NX EX 100 -> nil
 		EVAL @acquire 1 orders/42 v 100000 -> :0
 		EXISTS orders/42 -> :1
 		EVAL @release 1 orders v -> :0
 		DEL orders -> -ERR "orders" is taken, but not by a Redis client...
 		EXPIRE orders 0 -> -ERR "orders" is taken...`)
-	f.check(h.Release(t.Context()))
-	c.run(`SET orders v NX EX 100 -> +OK`)
+		f.check(h.Release(t.Context()))
+		c.run(`SET orders v NX EX 100 -> +OK`)
+	})
 }
 
 func TestLockLastsForItsTTL(t *testing.T) {
-	f := start(t, func(c *Config) { c.MaxExtension = time.Minute })
-	c, begin := f.dial(), time.Now()
-	c.run(`SET k v NX PX 300 -> +OK`)
-	_, err := f.sdk.Lock("k").Acquire(t.Context())
-	if elapsed := time.Since(begin); err != nil || elapsed < 300*time.Millisecond {
-		t.Errorf("got the lock after %s, %v", elapsed, err)
-	}
-	policy := &v1.Policy{Locks: []*v1.LockPolicy{{Namespace: "default", Prefix: "short", MaxHold: durationpb.New(time.Minute)}}}
-	_, err = holdfastv1connect.NewAuthServiceClient(rpcclient.New(http.DefaultClient, f.node.URL())).SetPolicy(t.Context(), &v1.SetPolicyRequest{Policy: policy})
-	f.check(err)
-	c.run(`
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(c *Config) { c.MaxExtension = time.Minute })
+		c, begin := f.dial(), time.Now()
+		c.run(`SET k v NX PX 300 -> +OK`)
+		_, err := f.sdk.Lock("k").Acquire(t.Context())
+		if elapsed := time.Since(begin); err != nil || elapsed < 300*time.Millisecond || elapsed > 500*time.Millisecond {
+			t.Errorf("got the lock after %s, %v", elapsed, err)
+		}
+		policy := &v1.Policy{Locks: []*v1.LockPolicy{{Namespace: "default", Prefix: "short", MaxHold: durationpb.New(time.Minute)}}}
+		_, err = holdfastv1connect.NewAuthServiceClient(f.rpc()).SetPolicy(t.Context(), &v1.SetPolicyRequest{Policy: policy})
+		f.check(err)
+		c.run(`
 		SET tiny v NX PX 1 -> +OK
 		SET long v NX EX 100 -> +OK
 		EXPIRE long 200 -> :1
@@ -349,124 +207,139 @@ func TestLockLastsForItsTTL(t *testing.T) {
 		SET short v NX EX 61 -> -ERR "short" was not locked, because the max_hold of its lock policy is 1m0s...
 		SET short v NX EX 59 -> +OK
 		EXPIRE short 61 -> -ERR cannot extend "short" ... a lock policy has limited its hold time...`)
+	})
 }
 
 func TestFreezeIsNotContention(t *testing.T) {
-	f := start(t)
-	f.check(f.sdk.Admin().Freeze(t.Context(), "k", "migration"))
-	f.dial().run(`
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t)
+		f.check(f.sdk.Admin().Freeze(t.Context(), "k", "migration"))
+		f.dial().run(`
 		SET k v NX EX 100 -> -ERR "k" cannot be locked at present...migration...
 		EVAL @acquire 1 k v 100000 -> -ERR "k" cannot be locked at present...`)
+	})
 }
 
 // The lock changes hands between a script's read and its write.
 func TestScriptsAreAtomic(t *testing.T) {
-	f := start(t)
-	a, b := f.dial(), f.dial()
-	for method, command := range map[string]string{"Release": "EVAL @release 1 k a", "Renew": "EVAL @extend 1 k a 2000000"} {
-		a.run(`SET k a NX EX 100 -> +OK`)
-		f.onRPC(func(got string, send func() (*http.Response, error)) (*http.Response, error) {
-			if got == method {
-				f.intercept.Store(nil)
-				b.run("DEL k -> :1\n SET k b NX EX 90 -> +OK")
-			}
-			return send()
-		})
-		a.run(command + " -> :0\n TTL k -> :##\n DELIFEQ k b -> :1")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t)
+		a, b := f.dial(), f.dial()
+		for method, command := range map[string]string{"Release": "EVAL @release 1 k a", "Renew": "EVAL @extend 1 k a 2000000"} {
+			a.run(`SET k a NX EX 100 -> +OK`)
+			f.onRPC(func(got string, send func() (*http.Response, error)) (*http.Response, error) {
+				if got == method {
+					f.intercept.Store(nil)
+					b.run("DEL k -> :1\n SET k b NX EX 90 -> +OK")
+				}
+				return send()
+			})
+			a.run(command + " -> :0\n TTL k -> :##\n DELIFEQ k b -> :1")
+		}
+	})
 }
 
 func TestLostResponses(t *testing.T) {
-	f := start(t, func(c *Config) { c.Timeout = 3 * time.Second })
-	c := f.dial()
-	lose := func(method string, times int64) {
-		var calls atomic.Int64
-		f.onRPC(func(got string, send func() (*http.Response, error)) (*http.Response, error) {
-			resp, err := send()
-			if got == method && calls.Add(1) <= times && err == nil {
-				return nil, errors.Join(io.ErrUnexpectedEOF, resp.Body.Close())
-			}
-			return resp, err
-		})
-	}
-	const always = 1 << 30
-	for _, step := range []struct {
-		method string
-		times  int64
-		line   string
-	}{
-		{"Acquire", 1, "SET k v NX EX 100 -> +OK"},
-		{"Renew", 1, "EVAL @extend 1 k v 100000 -> :1"},
-		{"Release", 1, "EVAL @release 1 k v -> :1"},
-		{"Acquire", always, "SET k v NX EX 100 -> -ERR ...(OUTCOME_UNKNOWN)"},
-		{"Acquire", always, "EVAL @obtain 1 other v 100000 -> -ERR ...(OUTCOME_UNKNOWN)"},
-		{"GetLock", always, "EVAL @release 1 k v -> -ERR ..."},
-		{"Release", always, "EVAL @release 1 k v -> -ERR ...(OUTCOME_UNKNOWN)"},
-	} {
-		lose(step.method, step.times)
-		c.run(step.line)
-	}
-	metrics := httptest.NewRecorder()
-	f.proxy.AdminHandler().ServeHTTP(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	for _, want := range []string{`commands_total{command="set",result="ok"} 1`, `commands_total{command="eval",result="unavailable"} 3`, "proxy_connections 1"} {
-		if !strings.Contains(metrics.Body.String(), want) {
-			t.Errorf("the metrics lack %s", want)
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(c *Config) { c.Timeout = 3 * time.Second })
+		c := f.dial()
+		lose := func(method string, times int64) {
+			var calls atomic.Int64
+			f.onRPC(func(got string, send func() (*http.Response, error)) (*http.Response, error) {
+				resp, err := send()
+				if got == method && calls.Add(1) <= times && err == nil {
+					return nil, errors.Join(io.ErrUnexpectedEOF, resp.Body.Close())
+				}
+				return resp, err
+			})
 		}
-	}
+		const always = 1 << 30
+		for _, step := range []struct {
+			method string
+			times  int64
+			line   string
+		}{
+			{"Acquire", 1, "SET k v NX EX 100 -> +OK"},
+			{"Renew", 1, "EVAL @extend 1 k v 100000 -> :1"},
+			{"Release", 1, "EVAL @release 1 k v -> :1"},
+			{"Acquire", always, "SET k v NX EX 100 -> -ERR ...(OUTCOME_UNKNOWN)"},
+			{"Acquire", always, "EVAL @obtain 1 other v 100000 -> -ERR ...(OUTCOME_UNKNOWN)"},
+			{"GetLock", always, "EVAL @release 1 k v -> -ERR ..."},
+			{"Release", always, "EVAL @release 1 k v -> -ERR ...(OUTCOME_UNKNOWN)"},
+		} {
+			lose(step.method, step.times)
+			c.run(step.line)
+		}
+		metrics := httptest.NewRecorder()
+		f.proxy.AdminHandler().ServeHTTP(metrics, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		for _, want := range []string{`commands_total{command="set",result="ok"} 1`, `commands_total{command="eval",result="unavailable"} 3`, "proxy_connections 1"} {
+			if !strings.Contains(metrics.Body.String(), want) {
+				t.Errorf("the metrics lack %s", want)
+			}
+		}
+	})
 }
 
 func TestRequireAuthRejectsOpenCluster(t *testing.T) {
-	f := start(t, func(c *Config) { c.RequireAuth = true })
-	f.dial().run(`
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(c *Config) { c.RequireAuth = true })
+		f.dial().run(`
 		PING -> +PONG
 		SET k v NX EX 1 -> -NOAUTH...
 		AUTH guess -> -ERR the cluster does not authenticate...
 		EVAL return 0 -> -NOAUTH...`)
-	if err := f.proxy.CheckCluster(t.Context(), time.Minute); !errors.Is(err, ErrOpenCluster) {
-		t.Errorf("CheckCluster: got %v", err)
-	}
+		if err := f.proxy.CheckCluster(t.Context(), time.Minute); !errors.Is(err, ErrOpenCluster) {
+			t.Errorf("CheckCluster: got %v", err)
+		}
+	})
 }
 
 func TestConnectionFloodEvictsItsOwnConnections(t *testing.T) {
-	f := start(t, func(c *Config) { c.MaxConnections = 4 })
-	holder, first := f.dial(), f.dial()
-	holder.run(`SET k v NX EX 100 -> +OK`)
-	for range 10 {
-		f.dial().run(`PING -> +PONG`)
-	}
-	if got := first.read(); got != "closed" {
-		t.Errorf("the oldest anonymous connection got %q", got)
-	}
-	holder.run(`DEL k -> :1`)
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, func(c *Config) { c.MaxConnections = 4 })
+		holder, first := f.dial(), f.dial()
+		holder.run(`SET k v NX EX 100 -> +OK`)
+		for range 10 {
+			f.dial().run(`PING -> +PONG`)
+		}
+		if got := first.read(); got != "closed" {
+			t.Errorf("the oldest anonymous connection got %q", got)
+		}
+		holder.run(`DEL k -> :1`)
+	})
 }
 
 func TestUnusedCredentialsAreForgotten(t *testing.T) {
-	f := start(t)
-	c := f.dial()
-	for i := range 2 * maxIdleBackends {
-		c.run(fmt.Sprintf("AUTH token%d -> +OK", i))
-	}
-	f.proxy.mu.Lock()
-	defer f.proxy.mu.Unlock()
-	if got := len(f.proxy.backends); got != maxIdleBackends+1 {
-		t.Errorf("got %d backends, want %d", got, maxIdleBackends+1)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t)
+		c := f.dial()
+		for i := range 2 * maxIdleBackends {
+			c.run(fmt.Sprintf("AUTH token%d -> +OK", i))
+		}
+		f.proxy.mu.Lock()
+		defer f.proxy.mu.Unlock()
+		if got := len(f.proxy.backends); got != maxIdleBackends+1 {
+			t.Errorf("got %d backends, want %d", got, maxIdleBackends+1)
+		}
+	})
 }
 
 func TestShutdownAnswersCommandInProgress(t *testing.T) {
-	f := start(t)
-	idle := f.dial()
-	idle.run(`PING -> +PONG`)
-	f.onRPC(func(method string, send func() (*http.Response, error)) (*http.Response, error) {
-		if method == "Acquire" {
-			f.stop()
-			idle.read() // returns when the shutdown has closed it
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t)
+		idle := f.dial()
+		idle.run(`PING -> +PONG`)
+		f.onRPC(func(method string, send func() (*http.Response, error)) (*http.Response, error) {
+			if method == "Acquire" {
+				f.stop()
+				idle.read() // returns when the shutdown has closed it
+			}
+			return send()
+		})
+		c := f.dial()
+		c.run(`SET k v NX EX 100 -> +OK`)
+		if got := c.read(); got != "closed" {
+			t.Errorf("got %q after the shutdown", got)
 		}
-		return send()
 	})
-	c := f.dial()
-	c.run(`SET k v NX EX 100 -> +OK`)
-	if got := c.read(); got != "closed" {
-		t.Errorf("got %q after the shutdown", got)
-	}
 }

@@ -57,7 +57,7 @@ type tenant struct {
 	// grants has the locks that the principal has taken or extended here, by name. They may have ended.
 	// nil marks a name that was wrongly guessed to be free.
 	grants *lru.Cache[string, *grant]
-	turn   sync.Mutex // see yield
+	turn   sync.Locker // see yield
 
 	// Guarded by Server.mu.
 	conns    list.List // of *conn, oldest first
@@ -258,7 +258,7 @@ func (s *Server) register(b *backend, identity *v1.WhoAmIResponse) *backend {
 	if b.tenant == nil {
 		scripts, _ := lru.New[string, *script.Script](maxScripts) // fails only if the size is not positive
 		grants, _ := lru.New[string, *grant](maxGrants)
-		b.tenant = &tenant{principal: principal, scripts: scripts, grants: grants,
+		b.tenant = &tenant{principal: principal, turn: new(sync.Mutex), scripts: scripts, grants: grants,
 			calls: make(chan struct{}, maxCalls), renewals: make(chan struct{}, maxCalls),
 			interpreters: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))}
 	}

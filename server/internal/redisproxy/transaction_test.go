@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/server/internal/lockname"
@@ -51,38 +52,40 @@ func FuzzScript(f *testing.F) {
 	cluster := view{"one": {taken: true, grant: single}, "a": {taken: true, grant: double}, "b": {taken: true, grant: double}, "sdk": {taken: true}}
 
 	f.Fuzz(func(t *testing.T, source, keys, args string) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		s, err := script.Compile(source)
-		known := view{}
-		for runs := 1; err == nil; runs++ {
-			tx := &transaction{view: known}
-			var reply any
-			var e effect
-			reply, err = s.Run(strings.Fields(keys), strings.Fields(args), tx.call)
-			runtime.ReadMemStats(&after)
-			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 128<<20 {
-				t.Fatalf("a run allocated %d MiB", allocated>>20)
-			}
-			before = after
-			if err == nil {
-				e, err = tx.effect()
-			}
-			if missing, ok := errors.AsType[*missingError](err); ok && runs < maxRuns {
-				known[missing.name], err = cluster[missing.name], nil
-			} else if ok {
-				return
-			} else if err == nil {
-				checkEffect(t, tx, e)
-				if err := wire.WriteReply(io.Discard, 2, reply); err != nil {
-					t.Fatal(err)
+		synctest.Test(t, func(t *testing.T) { // stops the clock that limits a script
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			s, err := script.Compile(source)
+			known := view{}
+			for runs := 1; err == nil; runs++ {
+				tx := &transaction{view: known}
+				var reply any
+				var e effect
+				reply, err = s.Run(strings.Fields(keys), strings.Fields(args), tx.call)
+				runtime.ReadMemStats(&after)
+				if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 128<<20 {
+					t.Fatalf("a run allocated %d MiB", allocated>>20)
 				}
-				return
+				before = after
+				if err == nil {
+					e, err = tx.effect()
+				}
+				if missing, ok := errors.AsType[*missingError](err); ok && runs < maxRuns {
+					known[missing.name], err = cluster[missing.name], nil
+				} else if ok {
+					return
+				} else if err == nil {
+					checkEffect(t, tx, e)
+					if err := wire.WriteReply(io.Discard, 2, reply); err != nil {
+						t.Fatal(err)
+					}
+					return
+				}
 			}
-		}
-		if _, ok := errors.AsType[wire.Error](err); !ok {
-			t.Fatalf("got %v; want an error reply", err)
-		}
+			if _, ok := errors.AsType[wire.Error](err); !ok {
+				t.Fatalf("got %v; want an error reply", err)
+			}
+		})
 	})
 }
 

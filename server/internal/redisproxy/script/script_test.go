@@ -2,11 +2,11 @@ package script
 
 import (
 	"errors"
-	"fmt"
 	"reflect"
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/holdfast-dev/holdfast/server/internal/redisproxy/wire"
 )
@@ -27,75 +27,83 @@ func run(source string) (any, error) {
 }
 
 func TestResults(t *testing.T) {
-	for source, want := range map[string]any{
-		``:                                   nil,
-		`return false`:                       nil,
-		`return true`:                        int64(1),
-		`return 3.9`:                         int64(3),
-		`return {1, "a", {false}, nil, 5}`:   []any{int64(1), "a", []any{nil}},
-		`return redis.status_reply("OK")`:    wire.OK,
-		`return redis.error_reply("BUSY x")`: wire.Error("BUSY x"),
-		`return KEYS[1]:upper() .. 1 .. "z"`: "K1z",
-		`return redis.REDIS_VERSION`:         nil,
+	synctest.Test(t, func(t *testing.T) {
+		for source, want := range map[string]any{
+			``:                                   nil,
+			`return false`:                       nil,
+			`return true`:                        int64(1),
+			`return 3.9`:                         int64(3),
+			`return {1, "a", {false}, nil, 5}`:   []any{int64(1), "a", []any{nil}},
+			`return redis.status_reply("OK")`:    wire.OK,
+			`return redis.error_reply("BUSY x")`: wire.Error("BUSY x"),
+			`return KEYS[1]:upper() .. 1 .. "z"`: "K1z",
+			`return redis.REDIS_VERSION`:         nil,
 
-		`return redis.call("pexpire", KEYS[1], ARGV[1] + 86400000)`:                           []any{"pexpire k 86401500", nil, int64(7), wire.OK},
-		`local function f(s) s = s .. "b"; return s .. select(1, "c", "d") end return f("a")`: "abc",
-	} {
-		if got, err := run(source); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %#v, %v; want %#v", source, got, err, want)
+			`return redis.call("pexpire", KEYS[1], ARGV[1] + 86400000)`:                           []any{"pexpire k 86401500", nil, int64(7), wire.OK},
+			`local function f(s) s = s .. "b"; return s .. select(1, "c", "d") end return f("a")`: "abc",
+		} {
+			if got, err := run(source); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: got %#v, %v; want %#v", source, got, err, want)
+			}
 		}
-	}
+	})
 }
 
 // The results are those of Redis 7.0.
 func TestDialectOfRedis(t *testing.T) {
-	for source, want := range map[string]any{
-		`return {tonumber("1e3"), tonumber(" 0x1F "), tonumber("010"), tonumber("0x.8") * 2}`: []any{int64(1000), int64(31), int64(10), int64(1)},
-		`return {tonumber("ff", 16), tonumber(11, 2), tonumber("1.5", 10) * 2}`:               []any{int64(255), int64(3), int64(3)},
-		`return tonumber("0b1") or tonumber("1_0") or tonumber("") or tonumber(false)`:        nil,
-		`return {"010" + 0, 20 - "010", "010" * "010", "010" / 2}`:                            []any{int64(10), int64(10), int64(100), int64(5)},
-		`return {"010" % -3, "010" ^ 2, -"010", 010}`:                                         []any{int64(-2), int64(100), int64(-10), int64(10)},
-		`return {math.max("010", 9), ("abcdefghijkl"):sub("010")}`:                            []any{int64(10), "jkl"},
+	synctest.Test(t, func(t *testing.T) {
+		for source, want := range map[string]any{
+			`return {tonumber("1e3"), tonumber(" 0x1F "), tonumber("010"), tonumber("0x.8") * 2}`: []any{int64(1000), int64(31), int64(10), int64(1)},
+			`return {tonumber("ff", 16), tonumber(11, 2), tonumber("1.5", 10) * 2}`:               []any{int64(255), int64(3), int64(3)},
+			`return tonumber("0b1") or tonumber("1_0") or tonumber("") or tonumber(false)`:        nil,
+			`return {"010" + 0, 20 - "010", "010" * "010", "010" / 2}`:                            []any{int64(10), int64(10), int64(100), int64(5)},
+			`return {"010" % -3, "010" ^ 2, -"010", 010}`:                                         []any{int64(-2), int64(100), int64(-10), int64(10)},
+			`return {math.max("010", 9), ("abcdefghijkl"):sub("010")}`:                            []any{int64(10), "jkl"},
 
-		`return redis.error_reply("boom")`:   wire.Error("ERR boom"),
-		`return redis.error_reply("-X y")`:   wire.Error("X y"),
-		"#!lua\nreturn 1":                    int64(1),
-		"#!lua flags=allow-oom\nreturn 0x10": int64(16),
-	} {
-		if got, err := run(source); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %#v, %v; want %#v", source, got, err, want)
+			`return redis.error_reply("boom")`:   wire.Error("ERR boom"),
+			`return redis.error_reply("-X y")`:   wire.Error("X y"),
+			"#!lua\nreturn 1":                    int64(1),
+			"#!lua flags=allow-oom\nreturn 0x10": int64(16),
+		} {
+			if got, err := run(source); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: got %#v, %v; want %#v", source, got, err, want)
+			}
 		}
-	}
-	for source, want := range map[string]string{
-		`return "0b1" + 0`:        "cannot use a string value as a number",
-		`return "1" + {}`:         "cannot use a table value as a number",
-		"#!js\nreturn 1":          "starts with #!lua",
-		"#!lua flags=x\nreturn 1": "unknown shebang flag x",
-		"#!lua name=a\nreturn 1":  "unknown shebang option name=a",
-		"#!lua\nerror('x')":       "script:2: x",
-	} {
-		if got, err := run(source); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %#v, %v; want an error with %q", source, got, err, want)
+		for source, want := range map[string]string{
+			`return "0b1" + 0`:        "cannot use a string value as a number",
+			`return "1" + {}`:         "cannot use a table value as a number",
+			"#!js\nreturn 1":          "starts with #!lua",
+			"#!lua flags=x\nreturn 1": "unknown shebang flag x",
+			"#!lua name=a\nreturn 1":  "unknown shebang option name=a",
+			"#!lua\nerror('x')":       "script:2: x",
+		} {
+			if got, err := run(source); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %#v, %v; want an error with %q", source, got, err, want)
+			}
 		}
-	}
+	})
 }
 
 func TestFailedCommandEndsScript(t *testing.T) {
-	if got, err := run(`redis.pcall("fail") return 0`); !errors.Is(err, errCommand) {
-		t.Errorf("got %v, %v; want the command's error", got, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if got, err := run(`redis.pcall("fail") return 0`); !errors.Is(err, errCommand) {
+			t.Errorf("got %v, %v; want the command's error", got, err)
+		}
+	})
 }
 
 func TestRunsShareNoState(t *testing.T) {
-	if _, err := run(`string.upper = nil; redis.call = nil; tonumber = nil; leaked = 1`); err != nil {
-		t.Fatal(err)
-	}
-	if got, err := run(`redis.call("x") return ("a"):upper() .. tonumber("1")`); got != "A1" {
-		t.Errorf("got %v, %v; want A1", got, err)
-	}
-	if got, err := run(`return leaked`); err == nil {
-		t.Errorf("got %v; want an error", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := run(`string.upper = nil; redis.call = nil; tonumber = nil; leaked = 1`); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := run(`redis.call("x") return ("a"):upper() .. tonumber("1")`); got != "A1" {
+			t.Errorf("got %v, %v; want A1", got, err)
+		}
+		if got, err := run(`return leaked`); err == nil {
+			t.Errorf("got %v; want an error", got)
+		}
+	})
 }
 
 // The proxy caches 128 scripts for each principal.
@@ -145,16 +153,16 @@ func TestSandbox(t *testing.T) {
 		cases["return "+name] = name + " is not available"
 	}
 	for source, want := range cases {
-		t.Run(fmt.Sprintf("%.40s", source), func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			got, err := run(source)
 			runtime.ReadMemStats(&after)
 			if _, isReply := errors.AsType[wire.Error](err); !isReply || !strings.Contains(err.Error(), want) {
-				t.Errorf("got %.100v, %v; want an error with %q", got, err, want)
+				t.Errorf("%.40s: got %.100v, %v; want an error with %q", source, got, err, want)
 			}
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 64<<20 {
-				t.Errorf("allocated %d MiB", allocated>>20)
+				t.Errorf("%.40s: allocated %d MiB", source, allocated>>20)
 			}
 		})
 	}
