@@ -138,5 +138,5 @@ cases:
     clauses: [HF-13.4]
     secure: true
     steps:
-      - A: open direct scheme=http auth=none
+      - A: open direct scheme=http auth=none call-timeout=10s
       - A: try orders/1 -> INTERNAL|UNAVAILABLE mentions=https

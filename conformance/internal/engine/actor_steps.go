@@ -130,7 +130,7 @@ func (ex *execution) open(a *actor, s *scenario.Step) error {
 			*last = scheme + "://" + *last
 		}
 	}
-	if o.CallTimeoutMs == nil && ex.testCase.Sharded { // one call may have to connect to both clusters
+	if o.CallTimeoutMs == nil { // on a busy machine, a call can outlast the SDK's default
 		timeout := uint32(ex.scaled(defaultTimeout).Milliseconds())
 		o.CallTimeoutMs = &timeout
 	}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
@@ -32,14 +31,8 @@ func (ex *execution) hit(a *actor, s *scenario.Step) error {
 
 // acquireTwice is one attempt of hit. Unless both acquires have the same grant, it releases both handles.
 func (ex *execution) acquireTwice(a *actor, s *scenario.Step) (same bool, err error) {
-	nested := s.Opt("nested") != ""
-	opts := map[string]string{"cached": "true"}
-	maps.Copy(opts, s.Opts)
-	if nested {
-		opts["reentrant"] = "true"
-	}
 	acquire := func(w scenario.Want) error {
-		return ex.acquire(a, &scenario.Step{Verb: "acquire", Args: s.Args, Opts: maps.Clone(opts), Want: []scenario.Want{w}})
+		return ex.acquire(a, &scenario.Step{Verb: "acquire", Args: s.Args, Opts: map[string]string{"cached": "true"}, Want: []scenario.Want{w}})
 	}
 	release := func(w scenario.Want) error {
 		return ex.handleStep(a, &scenario.Step{Verb: "release", Args: []string{w.Bind}, Want: []scenario.Want{{Outcome: "ok"}}})
@@ -48,9 +41,7 @@ func (ex *execution) acquireTwice(a *actor, s *scenario.Step) (same bool, err er
 	if err := acquire(first); err != nil {
 		return false, err
 	}
-	if nested {
-		opts["parent"] = first.Bind
-	} else if err := release(first); err != nil {
+	if err := release(first); err != nil {
 		return false, err
 	}
 	if err := acquire(second); err != nil {
@@ -59,10 +50,7 @@ func (ex *execution) acquireTwice(a *actor, s *scenario.Step) (same bool, err er
 	if ex.vars[first.Bind].state.GetGrantId() == ex.vars[second.Bind].state.GetGrantId() {
 		return true, nil
 	}
-	if err := release(second); err != nil || !nested {
-		return false, err
-	}
-	return false, release(first)
+	return false, release(second)
 }
 
 // acquirePatiently repeats an acquire for as long as it fails with SUSPENDED.

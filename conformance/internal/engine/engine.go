@@ -20,7 +20,7 @@ import (
 )
 
 // defaultTimeout applies to steps without a within condition. It is multiplied by Env.Scale.
-const defaultTimeout = 20 * time.Second
+const defaultTimeout = scenario.DefaultTimeout
 
 // clockResolution is the tolerance on lower time bounds. Cluster time counts whole milliseconds
 // (HF-2.6).

@@ -30,9 +30,6 @@ func (ex *execution) checkTiming(took time.Duration, conds map[string]string) er
 	if text, ok := conds["after"]; ok && took < scenario.Duration(text)-clockResolution {
 		return fmt.Errorf("took %s, want at least %s", round(took), text)
 	}
-	if text, ok := conds["before"]; ok && took >= scenario.Duration(text) {
-		return fmt.Errorf("took %s, want less than %s", round(took), text)
-	}
 	if text, ok := conds["within"]; ok && took > ex.scaled(scenario.Duration(text)) {
 		return fmt.Errorf("took %s, want at most %s", round(took), ex.scaled(scenario.Duration(text)))
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-dev/holdfast/conformance/internal/operation"
 	"github.com/holdfast-dev/holdfast/conformance/internal/proxy"
 	"github.com/holdfast-dev/holdfast/conformance/internal/scenario"
 )
@@ -47,8 +48,6 @@ func (ex *execution) networkStep(s *scenario.Step) error {
 		return ex.addFault(a, s)
 	case "wire":
 		return ex.awaitTrace(a, s)
-	case "quiet":
-		return ex.expectQuiet(a, s)
 	}
 	return nil
 }
@@ -59,26 +58,17 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 		return err
 	}
 	r := proxy.Rule{Op: s.Args[1], Times: 1, Leader: s.Opt("leader"), Nodes: nodes,
-		RetryAfter: scenario.Duration(s.Opt("retry-after")), PerOp: s.Opt("per-op") != ""}
+		RetryAfter: scenario.Duration(s.Opt("retry-after"))}
 	if len(s.Args) > 2 {
 		r.Action = s.Args[2]
 	}
-	for _, name := range []string{"delay-request", "delay-response", "throttle-time"} {
-		if text := s.Opt(name); text != "" {
-			r.Action, r.Delay = name, scenario.Duration(text)
-		}
-	}
-	preferred, err := ex.nodeNames(s.Opt("prefer"))
-	if err != nil {
-		return err
-	}
-	if len(preferred) > 0 {
-		r.Action, r.Prefer = "prefer", preferred[0]
+	if text := s.Opt("delay-response"); text != "" {
+		r.Action, r.Delay = "delay-response", scenario.Duration(text)
 	}
 	r.Reason = s.Opt("error")
 	if r.Reason != "" {
 		r.Action = "error"
-		if !proxy.CanInject(r.Reason) {
+		if code, _ := operation.Status(r.Reason); code == 0 {
 			return fmt.Errorf("error reason %s cannot be injected", r.Reason)
 		}
 	}
@@ -88,7 +78,7 @@ func (ex *execution) addFault(a *actor, s *scenario.Step) error {
 	if text := s.Opt("skip"); text != "" {
 		r.Skip, _ = strconv.Atoi(text)
 	}
-	if !slices.Contains([]string{"drop-request", "drop-response", "duplicate", "delay-request", "delay-response", "throttle-time", "prefer", "error"}, r.Action) {
+	if !slices.Contains([]string{"drop-request", "drop-response", "duplicate", "delay-response", "error"}, r.Action) {
 		return fmt.Errorf("unknown fault %q", r.Action)
 	}
 	a.link.Add(r)
@@ -116,8 +106,6 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 		return err
 	}
 	calls, done, refused, requests, nonces := 0, 0, 0, map[uint64]bool{}, map[string]bool{}
-	var first time.Time
-	var longestWait time.Duration
 	for _, c := range a.link.Calls() {
 		if nodes != nil && !slices.Contains(nodes, c.Node) || s.Opt("since") == "timer" && c.At.Before(ex.timerStart) {
 			continue
@@ -125,16 +113,13 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 		matched := false
 		for _, o := range c.Ops {
 			if o.Kind == s.Args[1] || s.Args[1] == "any" {
-				matched, longestWait = true, max(longestWait, o.Wait)
+				matched = true
 				requests[o.Request] = true
 				nonces[o.Nonce] = true
 			}
 		}
 		if matched {
 			calls++
-			if calls == 1 {
-				first = c.At
-			}
 			if c.Done {
 				done++
 			}
@@ -145,18 +130,6 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 	}
 	actual := map[string]int{"n": calls, "refused": refused, "ids": len(requests), "nonces": len(nonces), "connections": a.link.Connections(nodes)}
 	for name, text := range s.Want[0].Conds {
-		if name == "wait" {
-			if longestWait > scenario.Duration(text) {
-				return fmt.Errorf("got a wait limit of %s, want at most %s", longestWait, text)
-			}
-			continue
-		}
-		if name == "before" {
-			if after := first.Sub(ex.timerStart); calls > 0 && after >= scenario.Duration(text) {
-				return fmt.Errorf("first call was %s after start-timer, want less than %s", round(after), text)
-			}
-			continue
-		}
 		want, err := strconv.Atoi(text)
 		if err != nil {
 			return fmt.Errorf("%s=%s: must be an integer", name, text)
@@ -181,25 +154,11 @@ func (ex *execution) checkTrace(a *actor, s *scenario.Step) error {
 		default:
 			got, known := actual[name]
 			if !known {
-				return fmt.Errorf("unknown condition %q: must be one of n, min, max, done, refused, ids, min-ids, nonces, connections, wait, before", name)
+				return fmt.Errorf("unknown condition %q: must be one of n, min, max, done, refused, ids, min-ids, nonces, connections", name)
 			}
 			if got != want {
 				return fmt.Errorf("%s = %d, want %d", name, got, want)
 			}
-		}
-	}
-	return nil
-}
-
-// expectQuiet checks that an actor starts no RPC for the given duration.
-func (ex *execution) expectQuiet(a *actor, s *scenario.Step) error {
-	start := time.Now()
-	if err := ex.sleep(scenario.Duration(s.Opt("during"))); err != nil {
-		return err
-	}
-	for _, c := range a.link.Calls() {
-		if c.At.After(start) {
-			return fmt.Errorf("unexpected call to %s", c.Method)
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func (ex *execution) runnerStep(s *scenario.Step) error {
 		return ex.revoke(s)
 	case "request-release":
 		return ex.requestRelease(s)
-	case "cut", "freeze", "heal", "resolve", "fault", "clear-faults", "wire", "quiet":
+	case "cut", "freeze", "heal", "resolve", "fault", "clear-faults", "wire":
 		return ex.networkStep(s)
 	case "pause", "resume", "kill", "restart", "transfer", "fill-disk", "wipe", "copy-disk", "revert", "await-exit", "recover":
 		return ex.disrupt(s)

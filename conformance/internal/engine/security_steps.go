@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -35,7 +34,7 @@ const (
 const otherSuffix = "-other" // distinguishes an actor's second principal
 
 // invalidTokens are the contents that `token A STATE` writes.
-var invalidTokens = map[string]string{"wrong": "not-a-known-token", "malformed": "Bearer not-a-known-token", "empty": "", "hang": "hang"}
+var invalidTokens = map[string]string{"wrong": "not-a-known-token", "malformed": "Bearer not-a-known-token"}
 
 // identity holds the credentials and the policy of one actor in a secure case.
 type identity struct {
@@ -43,12 +42,7 @@ type identity struct {
 	name    string // of its tokens, certificates and role
 	dir     string
 	policy  *v1.Policy
-	direct  bool // the actor bypasses its proxies
-
-	stop      chan struct{}
-	rotations sync.WaitGroup
-
-	mu      sync.Mutex
+	direct  bool                      // the actor bypasses its proxies
 	tokens  []*v1.CreateTokenResponse // not revoked, oldest first
 	secrets []string
 }
@@ -59,15 +53,13 @@ func (ex *execution) addIdentity(a *actor) error {
 	if err != nil {
 		return err
 	}
-	id := &identity{cluster: ex.env.Servers, name: a.client, dir: dir, policy: &v1.Policy{}, stop: make(chan struct{}),
+	id := &identity{cluster: ex.env.Servers, name: a.client, dir: dir, policy: &v1.Policy{},
 		secrets: []string{invalidTokens["wrong"]}}
 	a.identity = id
 	return errors.Join(id.trust("cluster"), id.issueToken(ex.ctx, &scenario.Step{}), id.allow(ex.ctx, ex.env.Namespace, []string{"*"}))
 }
 
 func (id *identity) close() {
-	close(id.stop)
-	id.rotations.Wait()
 	id.cluster.Security.DropPolicy(id.name)
 	_ = os.RemoveAll(id.dir)
 }
@@ -113,9 +105,9 @@ func (ex *execution) securityStep(s *scenario.Step) error {
 		if len(s.Args) > 1 {
 			return id.breakToken(s.Args[1])
 		}
-		return ex.rotate(id, s, func() error { return id.issueToken(ex.ctx, s) })
+		return id.issueToken(ex.ctx, s)
 	case "cert":
-		return ex.rotate(id, s, func() error { return id.issueCert(s) })
+		return id.issueCert(s)
 	case "revoke-tokens":
 		return id.revokeTokens(ex.ctx, s.Opt("old") != "")
 	case "trust":
@@ -132,26 +124,6 @@ func (ex *execution) securityStep(s *scenario.Step) error {
 	}
 }
 
-// rotate calls issue now and, with the option every, periodically until the case ends.
-func (ex *execution) rotate(id *identity, s *scenario.Step, issue func() error) error {
-	if err := issue(); err != nil || s.Opt("every") == "" {
-		return err
-	}
-	id.rotations.Go(func() {
-		for {
-			select {
-			case <-id.stop:
-				return
-			case <-time.After(scenario.Duration(s.Opt("every"))):
-			}
-			if err := issue(); err != nil {
-				ex.addViolation("%s: %v", s.Text, err)
-			}
-		}
-	})
-	return nil
-}
-
 func lifetime(s *scenario.Step) time.Duration {
 	return cmp.Or(scenario.Duration(s.Opt("ttl")), time.Hour)
 }
@@ -165,8 +137,6 @@ func (id *identity) issueToken(ctx context.Context, s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	id.mu.Lock()
-	defer id.mu.Unlock()
 	id.tokens, id.secrets = append(id.tokens, resp), append(id.secrets, resp.GetSecret())
 	var expiryMS int64
 	if s.Opt("ttl") != "" {
@@ -180,19 +150,14 @@ func (id *identity) writeToken(token string, expiryMS int64) error {
 }
 
 func (id *identity) breakToken(state string) error {
-	if state == "missing" {
-		return errors.Join(os.Remove(id.path(tokenFile)), os.Remove(id.path(callbackFile)))
-	}
 	if token, known := invalidTokens[state]; known {
 		return id.writeToken(token, 0)
 	}
-	return fmt.Errorf("unknown token state %q: must be one of wrong, malformed, empty, missing, hang", state)
+	return fmt.Errorf("unknown token state %q: must be wrong or malformed", state)
 }
 
 // revokeTokens returns once every node has applied the revocations.
 func (id *identity) revokeTokens(ctx context.Context, keepNewest bool) error {
-	id.mu.Lock()
-	defer id.mu.Unlock()
 	for ; len(id.tokens) > 1 || len(id.tokens) == 1 && !keepNewest; id.tokens = id.tokens[1:] {
 		if _, err := id.cluster.Auth().RevokeToken(ctx, &v1.RevokeTokenRequest{Id: id.tokens[0].GetToken().GetId()}); err != nil {
 			return err
@@ -212,8 +177,6 @@ func (id *identity) awaitNodes(ctx context.Context) error {
 }
 
 func (id *identity) revealedIn(text string) bool {
-	id.mu.Lock()
-	defer id.mu.Unlock()
 	return slices.ContainsFunc(id.secrets, func(secret string) bool { return strings.Contains(text, secret) })
 }
 

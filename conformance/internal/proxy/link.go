@@ -19,18 +19,16 @@ const (
 // Rule injects a fault into the calls that contain an operation.
 type Rule struct {
 	Op string // an Op.Kind, or "any"
-	// drop-request, drop-response, duplicate, delay-request, delay-response, throttle-time, prefer or error
+	// drop-request, drop-response, duplicate, delay-response or error
 	Action string
 	Delay  time.Duration
-	Reason string   // for the error action: a key of injectableCodes
+	Reason string   // for the error action: a name that operation.Status knows
 	Leader string   // for the error action: the node to report as leader or as the home
-	Prefer string   // for the prefer action: the node to assign
 	Nodes  []string // nodes to which the rule applies; nil means all
 	Skip   int      // number of matching calls to let through first
 	Times  int      // number of calls to affect; 0 means unlimited
 
 	RetryAfter time.Duration // for the error action
-	PerOp      bool          // for the error action: fail only the matching operations of a batch
 
 	applied bool
 }

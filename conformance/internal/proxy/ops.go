@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -25,7 +24,6 @@ type Op struct {
 	Nonce   string
 	Names   string // comma-separated lock names of an acquire
 	Grant   int64
-	Wait    time.Duration // wait limit of an acquire
 }
 
 func (o Op) String() string {
@@ -142,7 +140,7 @@ func opOf(kind string, m any) Op {
 		for _, c := range a.GetClaims() {
 			names = append(names, c.GetName())
 		}
-		o.Names, o.Wait = strings.Join(names, ","), a.GetWait().AsDuration()
+		o.Names = strings.Join(names, ",")
 	}
 	return o
 }

@@ -22,7 +22,6 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
@@ -166,16 +165,8 @@ func (ep *endpoint) forward(w http.ResponseWriter, r *http.Request, raw []byte, 
 		panic(http.ErrAbortHandler)
 	case "error":
 		ep.link.setResponse(c, rule.Reason)
-		if rule.PerOp {
-			ep.failOperations(w, r, raw, rule)
-			return
-		}
 		_ = ep.errors.Write(w, r, ep.injectedError(rule)) // fails only if the client disconnected
 		return
-	case "delay-request":
-		if !sleep(ctx, rule.Delay) {
-			panic(http.ErrAbortHandler)
-		}
 	case "duplicate":
 		if first, err := ep.send(ctx, r, raw); err == nil {
 			_, _ = io.Copy(io.Discard, first.Body) // the client receives the second response
@@ -201,7 +192,7 @@ func (ep *endpoint) forward(w http.ResponseWriter, r *http.Request, raw []byte, 
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
-	body = ep.recordResponse(c, rule, response, body, responseType)
+	body = ep.recordResponse(c, response, body, responseType)
 	injectResponseFault(r.Context(), rule)
 	body, wrongCluster := ep.link.rewriteRedirect(response, body)
 	if leader := ep.redirectTarget(response, body); leader != "" && !wrongCluster {
@@ -244,7 +235,7 @@ func (ep *endpoint) send(ctx context.Context, r *http.Request, raw []byte) (*htt
 }
 
 // recordResponse adds a unary response to the trace and returns the body to send to the client.
-func (ep *endpoint) recordResponse(c *Call, rule *Rule, response *http.Response, body []byte, name protoreflect.FullName) []byte {
+func (ep *endpoint) recordResponse(c *Call, response *http.Response, body []byte, name protoreflect.FullName) []byte {
 	b := codecFor(response.Header.Get("Content-Type"), response.Header.Get("Content-Encoding"))
 	m := b.decode(body, name)
 	text := summarize(m)
@@ -258,30 +249,16 @@ func (ep *endpoint) recordResponse(c *Call, rule *Rule, response *http.Response,
 		ep.link.AddSession(opened.GetSessionId())
 	}
 	executed, isBatch := m.(*v1.ExecuteResponse)
-	changed := isBatch && ep.rewriteBatch(executed, rule)
+	// A busy cluster assigns a follower, but the routing of a case must not depend on the load of the others.
+	changed := isBatch && executed.GetCluster().GetPreferredEndpoint() != ""
 	if b.gzip && !b.enveloped && (changed || leaderOf(m) != "") {
 		response.Header.Del("Content-Encoding") // the rewritten body is uncompressed
 	}
 	if changed {
+		executed.Cluster.PreferredEndpoint = ""
 		body = b.replace(body, m)
 	}
 	return ep.rewriteLeader(b, m, body)
-}
-
-// rewriteBatch applies a rule, which may be nil, and reports whether it changed resp. It removes the follower that
-// a busy cluster has assigned, so that a case's routing does not depend on the load of the other cases.
-func (ep *endpoint) rewriteBatch(resp *v1.ExecuteResponse, rule *Rule) (changed bool) {
-	preferred := ""
-	if rule != nil && rule.Action == "prefer" {
-		preferred = ep.link.URL(rule.Prefer)
-	}
-	if ref := resp.GetCluster(); ref != nil && ref.GetPreferredEndpoint() != preferred {
-		ref.PreferredEndpoint, changed = preferred, true
-	}
-	if rule != nil && rule.Action == "throttle-time" {
-		resp.ThrottleTime, changed = durationpb.New(rule.Delay), true
-	}
-	return changed
 }
 
 // leaderOf returns the leader address in a response, or "".

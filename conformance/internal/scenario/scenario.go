@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -40,7 +41,6 @@ type Case struct {
 	DisruptsDrivers bool     // needs dedicated driver processes
 	Heavy           bool     // makes many calls, so it runs with reduced parallelism
 	RealTime        bool     // has a limit that the time scale does not extend, such as a TTL
-	Alone           bool     // runs while no other case does
 	Allow           []string // intended invariant violations: lost-handles, leaked-sessions
 	Actors          []string
 	Steps           []*Step
@@ -92,8 +92,7 @@ func List(text string) []string {
 
 // hasRealTimeLimit reports whether a slow machine can fail the step, or later ones, at any time scale.
 func (s *Step) hasRealTimeLimit() bool {
-	return s.Opt("ttl") != "" || s.Opt("call-timeout") != "" || s.Opt("lease") != "" || s.Opt("max-hold") != "" || s.Verb == "under" ||
-		slices.ContainsFunc(s.Want, func(w Want) bool { return w.Conds["before"] != "" })
+	return s.Opt("ttl") != "" || s.Opt("call-timeout") != "" || s.Opt("lease") != "" || s.Opt("max-hold") != "" || s.Verb == "under"
 }
 
 type file struct {
@@ -112,7 +111,6 @@ type yamlCase struct {
 	Flavor  string    `yaml:"flavor"`
 	Secure  bool      `yaml:"secure"`
 	Sharded bool      `yaml:"sharded"`
-	Alone   bool      `yaml:"alone"`
 	Allow   []string  `yaml:"allow"`
 	Steps   yaml.Node `yaml:"steps"`
 }
@@ -169,9 +167,33 @@ func Parse(name string, text []byte) ([]*Case, error) {
 		if err != nil {
 			return nil, err
 		}
+		if len(f.Cases) > 0 {
+			if err := checkNoUpperBounds(c); err != nil {
+				return nil, err
+			}
+		}
 		cases = append(cases, c)
 	}
 	return cases, nil
+}
+
+// DefaultTimeout is how long a step of a case waits, before scaling. It only detects a hang.
+const DefaultTimeout = 20 * time.Second
+
+// checkNoUpperBounds rejects a case that a slow machine could fail by missing a bound.
+func checkNoUpperBounds(c *Case) error {
+	for _, s := range c.Steps {
+		bounds := []map[string]string{s.Opts}
+		for _, w := range s.Want {
+			bounds = append(bounds, w.Conds)
+		}
+		for _, b := range bounds {
+			if b["before"] != "" || b["within"] != "" && Duration(b["within"]) < DefaultTimeout {
+				return fmt.Errorf("%s:%d: %s: a case cannot have before=, or within= below %s; use a transcript", c.File, s.Line, s.Text, DefaultTimeout)
+			}
+		}
+	}
+	return nil
 }
 
 var actorName = regexp.MustCompile(`^[A-Z]$`)
@@ -180,7 +202,7 @@ var clause = regexp.MustCompile(`^HF-\d+\.\d+[a-z]?$`)
 
 func compile(name, area string, y yamlCase, verbs language) (*Case, error) {
 	c := &Case{File: name, Line: y.Steps.Line, Area: area, Name: y.Name, Clauses: y.Clauses, Level: y.Level,
-		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow, Secure: y.Secure, Sharded: y.Sharded, Alone: y.Alone}
+		Nodes: y.Nodes, Needs: y.Needs, Extra: y.Extra, Flavor: y.Flavor, Allow: y.Allow, Secure: y.Secure, Sharded: y.Sharded}
 	if c.Secure {
 		c.Needs = append(c.Needs, "auth")
 	}

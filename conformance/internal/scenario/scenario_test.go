@@ -130,12 +130,19 @@ func TestLargeFloodMarksCaseHeavy(t *testing.T) {
 	}
 }
 
+func TestCaseCannotHaveUpperBound(t *testing.T) {
+	for _, line := range []string{"A: try a -> granted before=1m", "A: try a -> granted within=5s", "converge within=5s"} {
+		if _, err := Parse("t.yaml", []byte(caseHeader+"      - "+line+"\n")); err == nil || !strings.Contains(err.Error(), "use a transcript") {
+			t.Errorf("%s: got %v, want a refusal", line, err)
+		}
+	}
+}
+
 func TestUnscaledLimitsMarkCaseRealTime(t *testing.T) {
 	for line, want := range map[string]bool{
 		"A: open ttl=3s":                    true,
 		"A: try a lease=5s -> granted":      true,
-		"A: try a -> granted before=1s":     true,
-		"A: acquire a -> granted within=1s": false,
+		"A: acquire a -> granted within=1m": false,
 	} {
 		cases, err := Parse("t.yaml", []byte("area: t\ncases:\n  - name: n\n    clauses: [HF-1.1]\n    steps:\n      - "+line+"\n"))
 		if err != nil {

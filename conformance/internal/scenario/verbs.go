@@ -34,7 +34,7 @@ var (
 	workOutcomes = []string{"pending", "queued"}
 	rowTypes     = []string{"lock", "holder", "waiter", "tombstone", "session", "step", "leader", "candidate"}
 	durationOpts = []string{"wait", "deadline", "lease", "max-hold", "lock-delay", "ttl", "call-timeout",
-		"safety-margin", "within", "after", "before", "during", "delay-request", "delay-response", "for", "every", "retry-after", "throttle-time",
+		"safety-margin", "within", "after", "before", "during", "delay-response", "for", "retry-after",
 		"min-hold", "revoke-after", "grace", "timeout", "linger", "delay"}
 	integerOpts = []string{"priority", "times", "skip", "attempts", "page", "max-grants", "rate", "burst", "permits", "rank", "resize", "epoch"}
 )
@@ -55,8 +55,8 @@ var verbs = language{
 		minArgs: 1, maxArgs: -1, opts: acquireOpts, hasOutcome: true, canFail: true, outcomes: []string{"granted", "queued", "pending"}},
 	"try": {usage: "A: try NAME[:MODE]... [options] -> granted $h | HELD", actor: true, minArgs: 1, maxArgs: -1,
 		opts: acquireOpts, hasOutcome: true, canFail: true, outcomes: []string{"granted", "pending"}},
-	"hit": {usage: "A: hit NAME[:MODE]... [meta=] [nested] -> granted $first; granted $second", actor: true, minArgs: 1, maxArgs: -1,
-		opts: []string{"meta", "nested"}, hasOutcome: true, outcomes: []string{"granted"}},
+	"hit": {usage: "A: hit NAME[:MODE]... -> granted $first; granted $second", actor: true, minArgs: 1, maxArgs: -1,
+		hasOutcome: true, outcomes: []string{"granted"}},
 	"campaign": {usage: "A: campaign NAME [meta=value] -> granted $h | queued $w", actor: true, minArgs: 1, maxArgs: 1,
 		opts: []string{"meta", "wait", "deadline"}, hasOutcome: true, canFail: true, outcomes: []string{"granted", "queued", "pending"}},
 	"release": {usage: "A: release $h -> ok", actor: true, minArgs: 1, maxArgs: 1, firstArg: "$", opts: []string{"deadline"},
@@ -138,18 +138,17 @@ var verbs = language{
 		minArgs: 1, maxArgs: 1, opts: []string{"nodes", "streams"}},
 	"resolve": {usage: "resolve A [nodes=n1] [none]", minArgs: 1, maxArgs: 1, opts: []string{"nodes", "none"}},
 	"heal":    {usage: "heal A", minArgs: 1, maxArgs: 1},
-	"fault": {usage: "fault A OPERATION drop-request | drop-response | duplicate | delay-request=1s | delay-response=1s | " +
-		"throttle-time=1s | prefer=n2 | error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=] [per-op]",
-		minArgs: 2, maxArgs: 3, opts: []string{"delay-request", "delay-response", "throttle-time", "prefer", "error", "times", "skip", "leader", "node", "retry-after", "per-op"}},
+	"fault": {usage: "fault A OPERATION drop-request | drop-response | duplicate | delay-response=1s | " +
+		"error=REASON [times=] [skip=] [node=] [leader=n2] [retry-after=]",
+		minArgs: 2, maxArgs: 3, opts: []string{"delay-response", "error", "times", "skip", "leader", "node", "retry-after"}},
 	"clear-faults": {usage: "clear-faults A", minArgs: 1, maxArgs: 1},
 	"wire": {usage: "wire A OPERATION -> calls ...", minArgs: 2, maxArgs: 2, hasOutcome: true, outcomes: []string{"calls"},
 		opts: []string{"node", "since", "within"}},
-	"quiet": {usage: "quiet A during=1s", minArgs: 1, maxArgs: 1, opts: []string{"during"}},
 
-	"token": {usage: "token A [ttl=] [every=] [other-principal] | token A wrong|malformed|empty|missing|hang", minArgs: 1, maxArgs: 2,
-		opts: []string{"ttl", "every", "other-principal"}},
+	"token": {usage: "token A [ttl=] [other-principal] | token A wrong|malformed", minArgs: 1, maxArgs: 2,
+		opts: []string{"ttl", "other-principal"}},
 	"revoke-tokens": {usage: "revoke-tokens A [old]", minArgs: 1, maxArgs: 1, opts: []string{"old"}},
-	"cert":          {usage: "cert A [ttl=] [every=] [key-only]", minArgs: 1, maxArgs: 1, opts: []string{"ttl", "every", "key-only"}},
+	"cert":          {usage: "cert A [ttl=] [key-only]", minArgs: 1, maxArgs: 1, opts: []string{"ttl", "key-only"}},
 	"trust":         {usage: "trust A cluster|other", minArgs: 2, maxArgs: 2},
 	"allow":         {usage: "allow A [PREFIX...]", minArgs: 1, maxArgs: -1},
 	"lock-policy": {usage: "lock-policy A PREFIX [permits=] [resize=] [rank=] [ordering=] [max-hold=]", minArgs: 2, maxArgs: 2,

@@ -41,7 +41,7 @@ var requests = map[string][]proto.Message{
 	"convert": {&v1.ConvertRequest{}}, "renew": {&v1.RenewRequest{}}, "cancel": {&v1.CancelRequest{}},
 	"watch": {&v1.WatchLocksRequest{}}, "revoke": {&v1.RevokeGrantRequest{}}, "identify": {&v1.GetLockRequest{}},
 	"await-leader": {&v1.AwaitLeaderRequest{}}, "any": nil,
-	"read":         {&v1.GetLockRequest{}, &v1.ListLocksRequest{}, &v1.ListSessionsRequest{}, &v1.ExplainWaitRequest{}},
+	"read": {&v1.GetLockRequest{}, &v1.ListLocksRequest{}, &v1.ListSessionsRequest{}, &v1.ExplainWaitRequest{}},
 }
 
 // commonFields are the fields that every message has, in addition to those of its request.

@@ -12,8 +12,8 @@ import (
 )
 
 // plan groups runs for scheduling. Regular and real-time runs share clusters and drivers, disruptive
-// runs have their own, heavy runs follow with reduced parallelism, and those that run alone come last.
-type plan struct{ regular, realTime, disruptive, heavy, alone []*CaseRun }
+// runs have their own, and heavy runs follow with reduced parallelism.
+type plan struct{ regular, realTime, disruptive, heavy []*CaseRun }
 
 func (r *runner) plan() plan {
 	var groups plan
@@ -47,8 +47,6 @@ func (r *runner) plan() plan {
 				for _, assignment := range engine.Assignments(c, r.sdksFor(c), pairs) {
 					group := &groups.regular
 					switch {
-					case c.Alone:
-						group = &groups.alone
 					case c.Heavy:
 						group = &groups.heavy
 					case c.DisruptsServers || c.DisruptsDrivers:
@@ -65,7 +63,7 @@ func (r *runner) plan() plan {
 			}
 		}
 	}
-	r.report.Runs = slices.Concat(groups.regular, groups.realTime, groups.disruptive, groups.heavy, groups.alone) // report in file order
+	r.report.Runs = slices.Concat(groups.regular, groups.realTime, groups.disruptive, groups.heavy) // report in file order
 	shuffle(groups.regular)
 	shuffle(groups.realTime)
 	shuffle(groups.disruptive)

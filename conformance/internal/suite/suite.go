@@ -137,7 +137,6 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	r.runAll(ctx, slices.Concat(plan.regular, plan.realTime), cfg.Jobs)
 	wg.Wait()
 	r.runAll(ctx, plan.heavy, reducedJobs)
-	r.runAll(ctx, plan.alone, 1)
 	if ctx.Err() == nil {
 		r.closeDrivers()
 		r.checkUnsupported()

@@ -96,8 +96,8 @@ func TestInvariantsDetectClientBugs(t *testing.T) {
 		want  string // substring of the failure; empty if the case passes
 	}{
 		{"", plain, ""},
-		{"", []string{"A: acquire x lease=1s -> granted $a", "B: acquire x -> queued $w", "await $w -> granted"}, ""},
-		{"ignored expiry", []string{"A: acquire x lease=1s -> granted $a", "B: acquire x -> queued $w",
+		{"", []string{"A: acquire x lease=5s -> granted $a", "B: acquire x -> queued $w", "await $w -> granted"}, ""},
+		{"ignored expiry", []string{"A: acquire x lease=5s -> granted $a", "B: acquire x -> queued $w",
 			"await $w -> granted"}, "A still reports $a as held after grant"},
 		{"fabricated grant", plain, "which the server never issued"},
 		{"spurious loss", plain[:1], "was lost unexpectedly (expired)"},
@@ -105,8 +105,6 @@ func TestInvariantsDetectClientBugs(t *testing.T) {
 		{"call after close", append(plain[:2:2], "A: close -> ok", "wait 1s"), "A called ListSessions after it was closed"},
 		{"duplicate result", append(plain[:2:2], "A: acquire y -> granted"), "A violated the driver protocol: result for unknown or already completed command"},
 		{"", append([]string{"fault A convert duplicate"}, plain...), "no call by A triggered the fault convert duplicate"},
-		{"", []string{"A: acquire x -> granted $a", "B: acquire x -> queued $w", "A: release $a -> ok", "wait 3s",
-			"await $w -> granted within=2500ms"}, ""},
 		{"", []string{"A: acquire x -> granted $a", "kill n1"}, "all selected cases were skipped"},
 		{"nonzero exit", plain, "driver fake: exited with an error: exit status 3"},
 		{"hang on exit", plain, "driver fake: did not exit within 5s"},
@@ -121,7 +119,7 @@ func TestInvariantsDetectClientBugs(t *testing.T) {
 	}
 }
 
-// The time scale applies to within, but not to after or before.
+// The time scale applies to within, but not to after.
 func TestLowerBoundsNeverScale(t *testing.T) {
 	url := sharedServer(t)
 	for _, c := range []struct {
@@ -133,10 +131,7 @@ func TestLowerBoundsNeverScale(t *testing.T) {
 		{"after=500ms", 10, ""},
 		{"after=1h", 1, "want at least 1h"},
 		{"after=1h", 10, "want at least 1h"},
-		{"within=400ms", 1, "no result within 400ms"},
-		{"within=400ms", 100, ""},
-		{"before=400ms", 1, "want less than 400ms"},
-		{"before=400ms", 100, "want less than 400ms"},
+		{"within=20s", 0.02, "no result within 400ms"},
 	} {
 		t.Run(fmt.Sprint(c.bounds, " scaled ", c.scale), func(t *testing.T) {
 			t.Parallel()

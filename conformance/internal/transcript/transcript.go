@@ -47,7 +47,7 @@ type sdkCall struct {
 	id           uint64
 	step         *scenario.Step
 	line         string
-	handle       string   // name of the handle that it acquires
+	handle       string // name of the handle that it acquires
 	result       *pb.Result
 	finishedAt   time.Duration
 	state        *pb.Handle
