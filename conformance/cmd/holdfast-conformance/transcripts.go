@@ -108,7 +108,8 @@ func (r *transcriptRun) withSDK(sdk string, argv []string, selected []*scenario.
 			}
 			log, err := transcript.Run(d, t, flavor)
 			if errors.Is(err, transcript.ErrUnsupported) {
-				if unsupported++; unsupported < len(flavors) {
+				unsupported++
+				if unsupported < len(flavors) {
 					r.unsupported++
 					continue
 				}

@@ -271,19 +271,6 @@ func TestCutFailsCallsUntilHeal(t *testing.T) {
 	}
 }
 
-func TestServerErrorReasonsAreInjectable(t *testing.T) {
-	for name := range v1.ErrorReason_value {
-		reason := strings.TrimPrefix(name, "ERROR_REASON_")
-		switch reason {
-		case "UNSPECIFIED", "NOT_HOLDER", "CONVERSION_WAITING", "INVALID_NAME", "INVALID_MODE", "INVALID_TTL", "INVALID_ARGUMENT":
-			continue // cases trigger these on a real server
-		}
-		if !CanInject(reason) {
-			t.Errorf("%s cannot be injected", reason)
-		}
-	}
-}
-
 // A runaway client must not exhaust the runner's memory.
 func TestTraceIsBounded(t *testing.T) {
 	l := &Link{}

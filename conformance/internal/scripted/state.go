@@ -185,9 +185,13 @@ func (c *Cluster) decide(m *Message, s *session, outcome v1.Outcome, fields map[
 	case v1.Outcome_OUTCOME_QUEUED:
 		r.Position = 1
 	case v1.Outcome_OUTCOME_GRANTED:
-		if q, ok := m.request.(*v1.ConvertRequest); !ok {
-			g = c.newGrant(s, m.request.(*v1.AcquireRequest), earlier == nil)
-		} else if g = c.convert(q); g == nil {
+		switch q := m.request.(type) {
+		case *v1.AcquireRequest:
+			g = c.newGrant(s, q, earlier == nil)
+		case *v1.ConvertRequest:
+			g = c.convert(q)
+		}
+		if g == nil {
 			return notHolder(), nil
 		}
 		r.Grant = c.view(g)

@@ -43,7 +43,8 @@ func (ex *execution) await(what string, bounds map[string]string, happened func(
 		at, ok = happened()
 		return ok
 	})
-	switch at -= ex.timerStart; {
+	at -= ex.timerStart
+	switch {
 	case err != nil:
 		return err
 	case !ok:

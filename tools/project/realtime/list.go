@@ -16,7 +16,8 @@ const (
 // parseList returns the entries of a list. Each is a package's directory, a space and a test's name.
 func parseList(text string) (entries []string) {
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			entries = append(entries, line)
 		}
 	}
