@@ -6,7 +6,7 @@ replace github.com/holdfast-dev/holdfast/proto => ../proto
 
 require (
 	connectrpc.com/connect/v2 v2.2.1
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270109115256-b4b2e616f6d0
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270110012835-6ae5b8b8d357
 	github.com/sony/gobreaker/v2 v2.4.0
 	go.opentelemetry.io/otel v1.48.0
 	go.opentelemetry.io/otel/metric v1.48.0

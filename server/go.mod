@@ -37,8 +37,8 @@ require (
 	github.com/hashicorp/golang-lru/v2 v2.0.7
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270109115256-b4b2e616f6d0
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270109115256-b4b2e616f6d0
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270110012835-6ae5b8b8d357
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270110012835-6ae5b8b8d357
 	github.com/klauspost/compress v1.21.1
 	github.com/knadh/koanf/v2 v2.4.1
 	github.com/mediocregopher/radix/v4 v4.1.5

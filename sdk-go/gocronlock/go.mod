@@ -10,7 +10,7 @@ replace (
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/google/uuid v1.6.0
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270109115256-b4b2e616f6d0
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270110012835-6ae5b8b8d357
 	github.com/jonboulle/clockwork v0.5.0
 )
 
@@ -20,7 +20,7 @@ require (
 	github.com/coder/websocket v1.8.15 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270109115256-b4b2e616f6d0 // indirect
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270110012835-6ae5b8b8d357 // indirect
 	github.com/robfig/cron/v3 v3.0.1 // indirect
 	github.com/sony/gobreaker/v2 v2.4.0 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.2 // indirect

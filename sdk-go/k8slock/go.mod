@@ -8,7 +8,7 @@ replace (
 )
 
 require (
-	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270109115256-b4b2e616f6d0
+	github.com/holdfast-dev/holdfast/sdk-go v0.0.0-20270110012835-6ae5b8b8d357
 	k8s.io/apimachinery v0.38.0
 	k8s.io/client-go v0.38.0
 	k8s.io/klog/v2 v2.140.0
@@ -30,7 +30,7 @@ require (
 	github.com/go-openapi/swag/typeutils v0.29.2 // indirect
 	github.com/google/gnostic-models v0.7.1 // indirect
 	github.com/google/uuid v1.6.0 // indirect
-	github.com/holdfast-dev/holdfast/proto v0.0.0-20270109115256-b4b2e616f6d0 // indirect
+	github.com/holdfast-dev/holdfast/proto v0.0.0-20270110012835-6ae5b8b8d357 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/pmezard/go-difflib v1.0.1-0.20181226105442-5d4384ee4fb2 // indirect
 	github.com/sony/gobreaker/v2 v2.4.0 // indirect
