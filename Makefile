@@ -13,9 +13,7 @@ MAKEFLAGS += --no-print-directory
 # allows building a clone owned by another user, which is common in containers. Without a debugger's
 # tables, compilation is faster, and stack traces and profiles are the same. The tag removes gRPC's
 # service mesh support from Google's storage client, which the server uses over HTTP.
-# A -tags flag replaces it, so add to it: -tags $(TAGS),other.
-TAGS           := disable_grpc_modules
-export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS) $(GOFLAGS)
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=disable_grpc_modules $(GOFLAGS)
 
 ROOT    := $(CURDIR)
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -34,19 +32,8 @@ build: console-build ## Build bin/holdfast: the server, the CLI and, if Node is 
 	GOGC=400 go -C server build -ldflags "-s -w -X main.version=$(VERSION)" -o $(ROOT)/bin/holdfast ./cmd/holdfast
 
 .PHONY: run
-run: ## Build bin/holdfast-lite, which has no cloud drivers, and start a node on 127.0.0.1:7480 with data in ./holdfast-data.
-	@$(MAKE) -j2 console-build lite-packages
-	@$(MAKE) lite-build
-	@bin/holdfast-lite dev --dir holdfast-data --client-port 7480
-
-.PHONY: lite-build lite-packages
-lite-build: console-build
-	@mkdir -p bin
-	GOGC=400 go -C server build -tags $(TAGS),lite -ldflags "-s -w -X main.version=$(VERSION)+lite" -o $(ROOT)/bin/holdfast-lite ./cmd/holdfast
-
-# These do not embed the console, so they can compile while npm installs it.
-lite-packages:
-	GOGC=400 go -C server build ./internal/rpc ./internal/cluster/doctor ./internal/telemetry/tracing/otlp
+run: build ## Start a single node on 127.0.0.1:7480, with data in ./holdfast-data.
+	@bin/holdfast dev --dir holdfast-data --client-port 7480
 
 .PHONY: docs
 docs: docs-build ## Build the documentation site in .cache/site. `make docs-serve` previews it.

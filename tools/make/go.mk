@@ -4,7 +4,7 @@ MODULES       := proto server server/test sdk-go sdk-go/integration conformance 
 GOLANGCI_LINT := GOGC=400 $(ROOT)/.bin/golangci-lint run --allow-parallel-runners --config $(ROOT)/.golangci.yml
 # go-lint runs vet.
 GO_TEST       := go test -vet=off
-E2E_PACKAGES  := server/test/(chaos|crash|formats|history|lite|cmd|monitoring|recovery|security|sharding|stats)
+E2E_PACKAGES  := server/test/(chaos|crash|formats|history|cmd|monitoring|recovery|security|sharding|stats)
 # Only deploy-test, install-e2e and overload run these.
 SEPARATE_PACKAGES := server/test/(deploy/|install|overload)
 
@@ -46,7 +46,7 @@ realtime-check realtime-update realtime-why: realtime-%:
 	@$(PROJECT_TOOL) ./realtime $(filter-out -check,-$*) $(ROOT) $(SERVER_TEST_PACKAGES) $(GO_TEST_PACKAGES)
 
 SERVER_E2E_PACKAGES := $$(go list -find ./server/test/... | grep -E '$(E2E_PACKAGES)')
-SERVER_E2E_NEEDS    := build object-servers earlier-build next-build chaos-build failpoints-build lite-build
+SERVER_E2E_NEEDS    := build object-servers earlier-build next-build chaos-build failpoints-build
 
 .PHONY: server-e2e-build server-e2e floods-e2e next-build
 server-e2e-build:

@@ -32,7 +32,7 @@ step-conformance-test: step-conformance-drivers
 # make e2e
 
 # First, everything is compiled and installed. The two tests here consist of builds.
-E2E_GO_BUILDS := install-e2e earlier-build next-build chaos-build failpoints-build lite-build testcommands-build \
+E2E_GO_BUILDS := install-e2e earlier-build next-build chaos-build failpoints-build testcommands-build \
                  server-e2e-build realtime-build adapters-build operator-build
 E2E_BUILDS    := $(E2E_GO_BUILDS) conformance-drivers java-package-test java-e2e-build ts-e2e-build earlier-drivers \
                  object-servers operator-programs openapi-setup frameworks-setup redis-clients-setup

@@ -199,7 +199,7 @@ func TestOnlyCLIImportsCloudSDKs(t *testing.T) {
 		for _, name := range names {
 			isSDK := slices.ContainsFunc(sdks, func(sdk string) bool { return within(name, sdk) })
 			isAdapter := slices.Contains(adapters, strings.TrimPrefix(name, module+"/"))
-			if isSDK && !slices.Contains(adapters, pkg) || isAdapter && pkg != "internal/cli/internal/cloud" {
+			if isSDK && !slices.Contains(adapters, pkg) || isAdapter && !within(pkg, "internal/cli") {
 				t.Errorf("%s imports %s", pkg, name)
 			}
 		}

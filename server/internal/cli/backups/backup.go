@@ -12,12 +12,12 @@ import (
 
 	holdfastv1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 	"github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1/holdfastv1connect"
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/blobstore"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/rpc/apierror"
 )
@@ -76,7 +76,7 @@ func withRepository(run func(context.Context, *backup.Repository) error) func(*c
 		var repo *backup.Repository
 		location, err := store.Parse(args[0])
 		if err == nil {
-			repo, err = backup.Open(ctx, location, cloud.OpenBucket)
+			repo, err = backup.Open(ctx, location, blobstore.Open)
 		}
 		if err != nil {
 			return exit.Usagef("holdfast backup --help", "%v", err)

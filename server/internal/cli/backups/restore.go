@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
@@ -21,6 +20,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/invariant"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/serve/rehearsal"
 )
 
@@ -51,7 +51,7 @@ func addLoadFlags(cmd *cobra.Command, o *backup.LoadOptions) {
 
 // loadBackup sets o.Key, and loads the selected state.
 func loadBackup(ctx context.Context, env *cmdutil.Env, repo *backup.Repository, node nodeConfig, o *backup.LoadOptions) (*backup.State, error) {
-	o.Key = encryption.KeySource{Location: node.Encryption.Key, OpenKMS: cloud.OpenKMS}
+	o.Key = encryption.KeySource{Location: node.Encryption.Key, OpenKMS: awskms.Open}
 	bar := env.NewProgressBar("reading")
 	defer bar.Clear()
 	o.Progress = bar.Set

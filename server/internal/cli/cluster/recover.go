@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/recovery"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )
 
 type recoverFlags struct {
@@ -30,7 +30,7 @@ type recoverFlags struct {
 }
 
 func newRecoverCommand(env *cmdutil.Env) *cobra.Command {
-	f := recoverFlags{Options: recovery.Options{Key: encryption.KeySource{OpenKMS: cloud.OpenKMS}}}
+	f := recoverFlags{Options: recovery.Options{Key: encryption.KeySource{OpenKMS: awskms.Open}}}
 	cmd := &cobra.Command{
 		Use: "recover {--dir DIR | --config FILE}", Short: "Rebuild a cluster that cannot continue from one stopped node", Args: cobra.NoArgs,
 		Long: `Rebuild a cluster from the data directory of a surviving node. Use this only if a majority

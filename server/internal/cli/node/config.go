@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/blobstore"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing/otlp"
@@ -86,7 +86,7 @@ func checkBackupStore(ctx context.Context, url string) error {
 	}
 	location, err := store.Parse(url)
 	if err == nil {
-		_, err = location.Open(ctx, cloud.OpenBucket)
+		_, err = location.Open(ctx, blobstore.Open)
 	}
 	if err != nil {
 		return exit.Usagef("see docs/guides/backup.md, and give this command the node's variables, such as AWS_REGION", "--backup-url: %v", err)

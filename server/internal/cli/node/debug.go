@@ -8,18 +8,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/output"
 	"github.com/holdfast-dev/holdfast/server/internal/locktable/lockcmd"
 	"github.com/holdfast-dev/holdfast/server/internal/replication/raftnode"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )
 
 func newDebugCommand(env *cmdutil.Env) *cobra.Command {
 	var from uint64
-	key := encryption.KeySource{OpenKMS: cloud.OpenKMS}
+	key := encryption.KeySource{OpenKMS: awskms.Open}
 	dump := &cobra.Command{
 		Use:   "dump-log [DIR]",
 		Short: "Print the Raft log of a stopped node",

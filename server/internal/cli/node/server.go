@@ -14,10 +14,11 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/exit"
+	"github.com/holdfast-dev/holdfast/server/internal/cluster/backup/store/blobstore"
 	"github.com/holdfast-dev/holdfast/server/internal/config"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 	"github.com/holdfast-dev/holdfast/server/internal/serve"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing"
 	"github.com/holdfast-dev/holdfast/server/internal/telemetry/tracing/otlp"
@@ -72,8 +73,8 @@ func configureNode(cmd *cobra.Command, env *cmdutil.Env) (*config.Config, serve.
 		return nil, node, err
 	}
 	node.Version, node.Logger = env.Version, newLogger(settings.Log, cmd.ErrOrStderr())
-	node.EncryptionKey.OpenKMS = cloud.OpenKMS
-	node.OpenBucket = cloud.OpenBucket
+	node.EncryptionKey.OpenKMS = awskms.Open
+	node.OpenBucket = blobstore.Open
 	for _, warning := range append(config.CheckEnvironment(os.Environ()), settings.Warnings(true)...) {
 		node.Logger.Warn(warning)
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cloud"
 	"github.com/holdfast-dev/holdfast/server/internal/cli/internal/cmdutil"
 	"github.com/holdfast-dev/holdfast/server/internal/journal/audit"
 	"github.com/holdfast-dev/holdfast/server/internal/security/encryption"
+	"github.com/holdfast-dev/holdfast/server/internal/security/encryption/awskms"
 )
 
 // auditKeyFlag selects the wrapping keys of audit directories.
@@ -22,7 +22,7 @@ func (f *auditKeyFlag) add(cmd *cobra.Command) {
 }
 
 func (f *auditKeyFlag) source() encryption.KeySource {
-	return encryption.KeySource{Location: cmp.Or(f.location, os.Getenv("HOLDFAST_ENCRYPTION_KEY")), OpenKMS: cloud.OpenKMS}
+	return encryption.KeySource{Location: cmp.Or(f.location, os.Getenv("HOLDFAST_ENCRYPTION_KEY")), OpenKMS: awskms.Open}
 }
 
 func (f *auditKeyFlag) cipherOf(ctx context.Context) func(dir string) (encryption.Cipher, error) {

@@ -142,7 +142,7 @@ func (s KeySource) parseKey(line string) (wrappingKey, error) {
 			return wrappingKey{}, errInvalidURI
 		}
 		if s.OpenKMS == nil {
-			return wrappingKey{}, errors.New("this program has no cloud drivers, which a KMS key needs; use a holdfast binary from `make build`, `go install` or a release")
+			return wrappingKey{}, errors.New("this program does not support KMS keys")
 		}
 		return wrappingKey{s.OpenKMS(match[1], match[2]), line}, nil
 	}

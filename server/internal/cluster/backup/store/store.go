@@ -146,7 +146,7 @@ func (l Location) Open(ctx context.Context, openBucket OpenBucket) (Store, error
 	case l.url == nil:
 		return Dir(l.path), nil
 	case openBucket == nil:
-		return nil, fmt.Errorf("open %s: this program has no cloud drivers; use a holdfast binary from `make build`, `go install` or a release", l)
+		return nil, fmt.Errorf("open %s: this program supports only directories", l)
 	}
 	return openBucket(ctx, l.url)
 }
