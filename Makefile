@@ -13,7 +13,9 @@ MAKEFLAGS += --no-print-directory
 # allows building a clone owned by another user, which is common in containers. Without a debugger's
 # tables, compilation is faster, and stack traces and profiles are the same. The tag removes gRPC's
 # service mesh support from Google's storage client, which the server uses over HTTP.
-export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=disable_grpc_modules $(GOFLAGS)
+# A -tags flag replaces it, so add to it: -tags $(TAGS),other.
+TAGS           := disable_grpc_modules
+export GOFLAGS := -buildvcs=false -trimpath -gcflags=all=-dwarf=false -tags=$(TAGS) $(GOFLAGS)
 
 ROOT    := $(CURDIR)
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo unknown)
@@ -32,8 +34,15 @@ build: console-build ## Build bin/holdfast: the server, the CLI and, if Node is 
 	GOGC=400 go -C server build -ldflags "-s -w -X main.version=$(VERSION)" -o $(ROOT)/bin/holdfast ./cmd/holdfast
 
 .PHONY: run
-run: build ## Start a single node on 127.0.0.1:7480, with data in ./holdfast-data.
+run: ## Start a single node on 127.0.0.1:7480, with data in ./holdfast-data.
+	@$(MAKE) -j2 console-build dependencies-build
+	@$(MAKE) build
 	@bin/holdfast dev --dir holdfast-data --client-port 7480
+
+# The server embeds the console, but its dependencies can compile while npm installs that.
+.PHONY: dependencies-build
+dependencies-build:
+	@GOGC=400 go -C server build $$(go -C server list -deps ./cmd/holdfast | grep -Ev '^vendor/|holdfast/server')
 
 .PHONY: docs
 docs: docs-build ## Build the documentation site in .cache/site. `make docs-serve` previews it.
