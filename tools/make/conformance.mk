@@ -8,7 +8,7 @@ CONFORMANCE      := bin/holdfast-conformance run --sdk $(CONFORMANCE_SDKS) --tim
 .PHONY: conformance-build
 conformance-build: build
 	go -C conformance build -o $(ROOT)/bin/ ./cmd/holdfast-conformance ./cmd/mixed-run
-	go -C conformance build -o $(ROOT)/bin/driver-go ./drivers/go
+	conformance/drivers/go/build
 
 .PHONY: conformance-drivers
 conformance-drivers: conformance-build python-setup java-driver ts-driver
