@@ -21,15 +21,12 @@ func Prebuilt(name string) string {
 
 // Main builds the executable, stores its location in path, runs the tests and removes it. Call it
 // from TestMain. It panics if the build, which uses the given build tags, fails. It uses the prebuilt
-// holdfast-TAG instead if there is one or, without tags, the executable in HOLDFAST_BIN.
+// holdfast-TAG instead if there is one or, without tags, the executable in HOLDFAST_BIN. Either way it is
+// named holdfast, so that a test can put its directory on PATH.
 func Main(m *testing.M, path *string, tags ...string) {
-	*path = os.Getenv("HOLDFAST_BIN")
+	existing := os.Getenv("HOLDFAST_BIN")
 	if len(tags) > 0 {
-		*path = Prebuilt("holdfast-" + strings.Join(tags, "-"))
-	}
-	if *path != "" {
-		m.Run()
-		return
+		existing = Prebuilt("holdfast-" + strings.Join(tags, "-"))
 	}
 	dir, err := os.MkdirTemp("", "holdfast-binary")
 	if err != nil {
@@ -37,8 +34,12 @@ func Main(m *testing.M, path *string, tags ...string) {
 	}
 	defer os.RemoveAll(dir)
 	*path = filepath.Join(dir, "holdfast")
-	// The flag replaces the Makefile's tag. Omitting debug information shortens the link time.
-	if err := build(*path, "-ldflags=-w", "-tags=disable_grpc_modules,"+strings.Join(tags, ",")); err != nil {
+	if existing != "" {
+		err = os.Symlink(existing, *path)
+	} else { // The flag replaces the Makefile's tag. Omitting debug information shortens the link time.
+		err = build(*path, "-ldflags=-w", "-tags=disable_grpc_modules,"+strings.Join(tags, ","))
+	}
+	if err != nil {
 		panic(err)
 	}
 	m.Run()
