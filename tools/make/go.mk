@@ -40,10 +40,18 @@ realtime-build:
 realtime-e2e: build realtime-build
 	@$(GO_TESTS) run realtime 2 -test.run $(REALTIME_TESTS)
 
+realtime = $(PROJECT_TOOL) ./realtime $(1) $(ROOT) $(SERVER_TEST_PACKAGES) $(GO_TEST_PACKAGES)
+
 # realtime-why prints how each test reaches real time.
 .PHONY: realtime-check realtime-update realtime-why
-realtime-check realtime-update realtime-why: realtime-%:
-	@$(PROJECT_TOOL) ./realtime $(filter-out -check,-$*) $(ROOT) $(SERVER_TEST_PACKAGES) $(GO_TEST_PACKAGES)
+realtime-check:
+	@$(call realtime)
+
+realtime-update:
+	@$(call realtime,-update)
+
+realtime-why:
+	@$(call realtime,-why)
 
 SERVER_E2E_PACKAGES := $$(go list -find ./server/test/... | grep -E '$(E2E_PACKAGES)')
 SERVER_E2E_NEEDS    := build object-servers earlier-build next-build chaos-build failpoints-build

@@ -104,7 +104,7 @@ func TestRunDetectsEachKindOfDeviation(t *testing.T) {
 		{retried + "start-timer\ncount any -> sent n=0", ""},
 		{retried + "count any -> sent max=1", "got 2, want max=1"},
 		{retried + "count acquire request=1 -> sent n=0", "has no field request"},
-		{retried + "count aquire -> sent n=0", "unknown kind"},
+		{retried + "count obtain -> sent n=0", "unknown kind"},
 		{retried + "respond $m -> ok", "already has a response"},
 		{retried + "await $m -> cancelled", "no cancellation"},
 		{"on release -> reset\nA: acquire x -> granted", "no message matched the rule"},

@@ -106,7 +106,7 @@ func startServer(t *testing.T, server *http.Server, version int) (url string, cl
 	if err != nil {
 		t.Fatal(err)
 	}
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }()
 	transport := &http.Transport{Protocols: new(http.Protocols), DialContext: network.DialContext}
 	transport.Protocols.SetHTTP1(version == 1)
 	transport.Protocols.SetUnencryptedHTTP2(version == 2)

@@ -26,7 +26,7 @@ func inRepository(t *testing.T, files map[string]string) func(script string, wan
 	return func(script string, wantSuccess bool, wantOutput string) {
 		t.Helper()
 		cmd := exec.Command("bash", "-c", script)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "MAKEFLAGS=", "GOWORK=off")
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=", "GOWORK=off")
 		out, err := cmd.CombinedOutput()
 		if (err == nil) != wantSuccess || !regexp.MustCompile("(?s)"+wantOutput).Match(out) {
 			t.Fatalf("%s: got error %v, want success %v and output that matches %q:\n%s", script, err, wantSuccess, wantOutput, out)

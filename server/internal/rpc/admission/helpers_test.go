@@ -18,7 +18,7 @@ func serveLimited(t *testing.T, handler http.Handler, maxConns func() int64, bud
 	}
 	server = &http.Server{Handler: handler, ConnContext: ConnContext, HTTP2: new(http.HTTP2Config), Protocols: new(http.Protocols)}
 	server.Protocols.SetHTTP1(true)
-	go server.Serve(NewConnectionLimit("test", maxConns, budget, slog.New(slog.DiscardHandler)).Install(server, listener))
+	go func() { _ = server.Serve(NewConnectionLimit("test", maxConns, budget, slog.New(slog.DiscardHandler)).Install(server, listener)) }()
 	t.Cleanup(func() { _ = server.Close() })
 	return server, listener.Addr().String()
 }
