@@ -75,6 +75,9 @@ func runCommand(ctx context.Context, name string, args []string) (ok bool, err e
 			return true, nil
 		}
 		return o.run(ctx, cases)
+	case "help", "-h", "--help":
+		fmt.Print(usage)
+		return true, nil
 	case "transcripts":
 		return runTranscripts(args)
 	case "clauses":

@@ -9,7 +9,9 @@
 package scenario
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"regexp"
 	"slices"
@@ -22,6 +24,11 @@ import (
 
 // Levels lists the conformance levels. Each level includes the cases of those before it.
 var Levels = []string{"core", "standard", "full"}
+
+var (
+	flavors    = []string{"sync", "async", "lock", "web"}
+	violations = []string{"lost-handles", "leaked-sessions"}
+)
 
 // Case is a scenario that tests one behavior.
 type Case struct {
@@ -115,9 +122,9 @@ type yamlCase struct {
 	Steps   yaml.Node `yaml:"steps"`
 }
 
-// Load parses the *.yaml files in dir and returns their cases in file and line order.
+// Load parses the YAML files in dir and returns their cases in file and line order.
 func Load(dir fs.FS) ([]*Case, error) {
-	names, err := fs.Glob(dir, "*.yaml")
+	names, err := fs.Glob(dir, "*.y*ml")
 	if err != nil {
 		return nil, err
 	}
@@ -148,8 +155,11 @@ func Parse(name string, text []byte) ([]*Case, error) {
 	var f file
 	d := yaml.NewDecoder(strings.NewReader(string(text)))
 	d.KnownFields(true)
-	if err := d.Decode(&f); err != nil {
+	if err := d.Decode(&f); err != nil && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if !errors.Is(d.Decode(new(yaml.Node)), io.EOF) {
+		return nil, fmt.Errorf("%s: has more than one YAML document", name)
 	}
 	if f.Area == "" {
 		return nil, fmt.Errorf("%s: missing area", name)
@@ -214,6 +224,10 @@ func compile(name, area string, y yamlCase, verbs language) (*Case, error) {
 		return nil, errorf(c.Line, "missing name")
 	case c.Level != "" && !slices.Contains(Levels, c.Level):
 		return nil, errorf(c.Line, "invalid level %q: must be one of %s", c.Level, strings.Join(Levels, ", "))
+	case c.Flavor != "" && !slices.Contains(flavors, c.Flavor):
+		return nil, errorf(c.Line, "invalid flavor %q: must be one of %s", c.Flavor, strings.Join(flavors, ", "))
+	case slices.ContainsFunc(c.Allow, func(v string) bool { return !slices.Contains(violations, v) }):
+		return nil, errorf(c.Line, "invalid allow %q: may list %s", c.Allow, strings.Join(violations, ", "))
 	case len(c.Clauses) == 0:
 		return nil, errorf(c.Line, "missing clauses")
 	case y.Nodes != 0 && y.Nodes != 1 && y.Nodes != 3:

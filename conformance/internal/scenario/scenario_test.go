@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 const caseHeader = "area: a\ncases:\n  - name: n\n    clauses: [HF-4.5]\n    steps:\n"
@@ -126,6 +127,21 @@ func TestLargeFloodMarksCaseHeavy(t *testing.T) {
 		cases, err := Parse("x.yaml", []byte(caseHeader+"      - "+line+"\n"))
 		if err != nil || cases[0].Heavy != want {
 			t.Errorf("%s: Heavy = %v, error = %v", line, cases[0].Heavy, err)
+		}
+	}
+}
+
+func TestLoadSkipsNothing(t *testing.T) {
+	const valid = caseHeader + "      - wait 1s\n"
+	for _, tt := range []struct{ file, text, want string }{
+		{"a.yaml", valid + "---\n" + valid, "more than one YAML document"},
+		{"a.yml", caseHeader + "      - sleep 1s\n", "unknown verb"},
+		{"a.yaml", valid + "    flavor: asynch\n", "invalid flavor"},
+		{"a.yaml", valid + "    allow: [anything]\n", "invalid allow"},
+		{"a.yaml", "", "missing area"},
+	} {
+		if _, err := Load(fstest.MapFS{tt.file: {Data: []byte(tt.text)}}); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: got %v, want %q", tt.text, err, tt.want)
 		}
 	}
 }

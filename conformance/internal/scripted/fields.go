@@ -25,19 +25,25 @@ func fieldOf(m protoreflect.Message, name string) (protoreflect.FieldDescriptor,
 	return f, nil
 }
 
-// getField returns the text of the field at a path such as declaration.id.
-func getField(m protoreflect.Message, path string) (string, error) {
+// findField returns the field at a path such as declaration.id, and the message that has it.
+func findField(m protoreflect.Message, path string) (protoreflect.Message, protoreflect.FieldDescriptor, error) {
 	name, rest, nested := strings.Cut(path, ".")
 	f, err := fieldOf(m, name)
 	switch {
-	case err != nil:
-		return "", err
-	case !nested:
-		return fieldText(f, m.Get(f)), nil
+	case err != nil || !nested:
+		return m, f, err
 	case f.Message() == nil || f.IsList():
-		return "", fmt.Errorf("%s has no field %q", name, rest)
+		return nil, nil, fmt.Errorf("%s has no field %q", name, rest)
 	}
-	return getField(m.Get(f).Message(), rest)
+	return findField(m.Get(f).Message(), rest)
+}
+
+func getField(m protoreflect.Message, path string) (string, error) {
+	m, f, err := findField(m, path)
+	if err != nil {
+		return "", err
+	}
+	return fieldText(f, m.Get(f)), nil
 }
 
 func fieldText(f protoreflect.FieldDescriptor, v protoreflect.Value) string {

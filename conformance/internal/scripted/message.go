@@ -1,17 +1,14 @@
 package scripted
 
 import (
+	"errors"
 	"fmt"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/holdfast-dev/holdfast/conformance/internal/match"
 	v1 "github.com/holdfast-dev/holdfast/proto/gen/go/holdfast/v1"
 )
 
@@ -84,6 +81,9 @@ func (m *Message) Field(path string) (string, error) {
 	}
 	if q, ok := request.(*v1.AcquireRequest); ok {
 		g := m.cluster.resultOf(m).GetGrant()
+		if g == nil && (path == "grant_id" || path == "token") {
+			return "", errors.New("the acquire has no grant")
+		}
 		switch path {
 		case "grant_id":
 			return strconv.FormatInt(g.GetId(), 10), nil
@@ -94,65 +94,4 @@ func (m *Message) Field(path string) (string, error) {
 		}
 	}
 	return getField(request.ProtoReflect(), path)
-}
-
-// Filter selects messages by their kind and fields.
-type Filter struct {
-	kind       string
-	conditions []condition
-}
-
-type condition struct{ path, operator, value string }
-
-var conditionSyntax = regexp.MustCompile(`^([a-z_.]+)(!=|<=|>=|=|<|>)(.*)$`)
-
-// ParseFilter parses a kind followed by conditions such as request_id!=$m. expand replaces the variables in a value.
-func ParseFilter(words []string, expand func(field, value string) (string, error)) (Filter, error) {
-	f := Filter{kind: words[0]}
-	types, known := requests[f.kind]
-	if !known {
-		return f, fmt.Errorf("unknown kind of message %q", f.kind)
-	}
-	for _, word := range words[1:] {
-		parts := conditionSyntax.FindStringSubmatch(word)
-		if parts == nil {
-			return f, fmt.Errorf("%q is not a condition such as node=n1", word)
-		}
-		path := parts[1]
-		if commonFields[path] == nil && !slices.ContainsFunc(types, func(m proto.Message) bool { return hasField(m.ProtoReflect(), path) }) {
-			return f, fmt.Errorf("a message of kind %s has no field %s", f.kind, path)
-		}
-		value, err := expand(path, parts[3])
-		if err != nil {
-			return f, err
-		}
-		f.conditions = append(f.conditions, condition{path, parts[2], value})
-	}
-	return f, nil
-}
-
-func hasField(m protoreflect.Message, path string) bool {
-	_, err := getField(m, path)
-	return err == nil
-}
-
-// Matches reports whether the filter selects a message.
-func (f Filter) Matches(m *Message) bool {
-	return (f.kind == "any" || f.kind == m.Kind) && !slices.ContainsFunc(f.conditions, func(c condition) bool {
-		got, err := m.Field(c.path)
-		return err != nil || Compare(got, c.operator, c.value) != nil
-	})
-}
-
-// Compare is like match.Compare, and also orders durations.
-func Compare(left, operator, right string) error {
-	a, err1 := time.ParseDuration(left)
-	b, err2 := time.ParseDuration(right)
-	if err1 != nil || err2 != nil {
-		return match.Compare(left, operator, right)
-	}
-	if err := match.Compare(strconv.FormatInt(int64(a), 10), operator, strconv.FormatInt(int64(b), 10)); err != nil {
-		return fmt.Errorf("%s %s %s is false", a, operator, b)
-	}
-	return nil
 }

@@ -48,7 +48,14 @@ type Rule struct {
 }
 
 // AddRule adds a rule. Of several rules for a message, the oldest applies.
-func (c *Cluster) AddRule(r *Rule) { c.rules = append(c.rules, r) }
+func (c *Cluster) AddRule(r *Rule) error {
+	name := r.Response.Name
+	if code, _ := operation.Status(name); code == 0 && r.Response.outcome() == 0 && name == strings.ToUpper(name) {
+		return fmt.Errorf("%s is neither an outcome nor an error", name)
+	}
+	c.rules = append(c.rules, r)
+	return nil
+}
 
 // ClearRules removes the rules for a kind of message, or all rules if kind is empty.
 func (c *Cluster) ClearRules(kind string) error {
@@ -64,7 +71,7 @@ func (c *Cluster) ClearRules(kind string) error {
 // CheckRules fails if a rule has never applied, because the transcript then tests less than it says.
 func (c *Cluster) CheckRules() error {
 	if i := slices.IndexFunc(c.rules, func(r *Rule) bool { return r.used == 0 }); i >= 0 {
-		return fmt.Errorf("no message matched the rule %q", c.rules[i].Text)
+		return fmt.Errorf("no message matched the rule in %s", c.rules[i].Text)
 	}
 	return nil
 }

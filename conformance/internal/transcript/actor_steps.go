@@ -18,6 +18,9 @@ import (
 // actorStep calls the SDK. An actor's first step opens its client if necessary.
 func (ex *execution) actorStep(s *scenario.Step) error {
 	if s.Verb == "open" {
+		if ex.opened[s.Actor] {
+			return fmt.Errorf("the client of %s is already open", s.Actor)
+		}
 		return ex.open(s)
 	}
 	if !ex.opened[s.Actor] {
@@ -28,7 +31,7 @@ func (ex *execution) actorStep(s *scenario.Step) error {
 	var target *sdkCall
 	if len(s.Args) > 0 && s.Verb != "under" && scenario.Variables.MatchString(s.Args[0]) {
 		var err error
-		if target, err = ex.callOf(s.Args[0]); err != nil {
+		if target, err = ex.targetOf(s); err != nil {
 			return err
 		}
 	}
@@ -60,6 +63,22 @@ func (ex *execution) actorStep(s *scenario.Step) error {
 		}
 	}
 	return nil
+}
+
+// targetOf returns the variable in the first argument of a step, if it suits the step.
+func (ex *execution) targetOf(s *scenario.Step) (*sdkCall, error) {
+	c, err := ex.callOf(s.Args[0])
+	switch {
+	case err != nil:
+		return nil, err
+	case c.step.Actor != s.Actor && s.Verb != "revoke-grant":
+		return nil, fmt.Errorf("%s belongs to %s", s.Args[0], c.step.Actor)
+	case s.Verb == "proceed" && c.handle != "":
+		return nil, fmt.Errorf("%s runs no function", s.Args[0])
+	case c.state == nil && !slices.Contains([]string{"cancel", "proceed", "proclaim", "sees"}, s.Verb):
+		return nil, fmt.Errorf("%s has no handle", s.Args[0])
+	}
+	return c, nil
 }
 
 // commandOf translates a step. target is the variable in its first argument, if any.
@@ -236,7 +255,7 @@ func (ex *execution) open(s *scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	ex.opened[s.Actor] = true
+	ex.opened[s.Actor] = c.result.GetReason() == ""
 	return ex.conclude(c, nil, s)
 }
 

@@ -35,7 +35,7 @@ func (ex *execution) await(what string, bounds map[string]string, happened func(
 	limit := max(ex.cluster.Now(), ex.timerStart+after) + promptly
 	if text, ok := bounds["within"]; ok {
 		limit = ex.cluster.Now() + scenario.Duration(text)
-	} else if before > 0 {
+	} else if bounds["before"] != "" {
 		limit = ex.timerStart + before
 	}
 	var at time.Duration
@@ -51,7 +51,7 @@ func (ex *execution) await(what string, bounds map[string]string, happened func(
 		return fmt.Errorf("no %s by %s", what, ex.cluster.Now())
 	case bounds["after"] != "" && at < after:
 		return fmt.Errorf("the %s came %s after start-timer, want at least %s", what, at, after)
-	case before > 0 && at >= before:
+	case bounds["before"] != "" && at >= before:
 		return fmt.Errorf("the %s came %s after start-timer, want less than %s", what, at, before)
 	}
 	return nil

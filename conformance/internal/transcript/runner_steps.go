@@ -27,9 +27,10 @@ func (ex *execution) step(s *scenario.Step) error {
 		return ex.neverStep(s)
 	case "advance":
 		d, err := time.ParseDuration(s.Args[0])
-		if err == nil {
-			_, err = ex.advance(ex.cluster.Now()+d, func() bool { return false })
+		if err != nil || d <= 0 {
+			return fmt.Errorf("%q is not a positive duration", s.Args[0])
 		}
+		_, err = ex.advance(ex.cluster.Now()+d, func() bool { return false })
 		return err
 	case "start-timer":
 		ex.timerStart, ex.timerIndex = ex.cluster.Now(), len(ex.cluster.Messages)
@@ -102,8 +103,11 @@ func (ex *execution) filterStep(s *scenario.Step) error {
 		return ex.count(filter, s.Want[0])
 	}
 	r, err := ex.response(s)
-	ex.cluster.AddRule(&scripted.Rule{Text: s.Text, Filter: filter, Response: r, Skip: s.Int("skip"), Times: s.Int("times")})
-	return err
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("line %d: %s", s.Line, s.Text)
+	return ex.cluster.AddRule(&scripted.Rule{Text: text, Filter: filter, Response: r, Skip: s.Int("skip"), Times: s.Int("times")})
 }
 
 // expect waits for a message since start-timer that no other expect step has taken.

@@ -18,8 +18,8 @@ import (
 	"strings"
 )
 
-const hint = "hint: use testing/synctest, or " + hangLimit + " for a hang limit, or move the test to an end-to-end package.\n" +
-	"After converting, renaming or moving a test, run `make realtime-update`."
+const hint = "hint: use testing/synctest, or " + hangLimit + " for a hang limit, or move the test to one of the E2E_PACKAGES\n" +
+	"of tools/make/go.mk. After that, or after renaming a test, run `make realtime-update`."
 
 func main() {
 	rewrite := flag.Bool("update", false, "rewrite the list, unless it would grow")
@@ -81,7 +81,7 @@ func check(root string, found map[string]string) error {
 // update writes the tests that were found to the list. If they are too many, it reports the unlisted ones instead.
 func update(root string, found map[string]string) error {
 	if checkGrowth(root, len(found)) != nil {
-		return check(root, found)
+		return errors.Join(check(root, found), errors.New("the list is unchanged, because it may only shrink"))
 	}
 	return os.WriteFile(filepath.Join(root, listFile), []byte(formatList(slices.Sorted(maps.Keys(found)))), 0o644)
 }
