@@ -54,14 +54,19 @@ type Opener struct{ config Config }
 func NewOpener(config Config) *Opener { return &Opener{config: config} }
 
 // Bootstrap sets the token floor of a new cluster, and returns the commands of its first entry. The cluster starts
-// with the highest semantics version and in the grace period, unless a member is known to be too old for that.
+// in the grace period, unless a member is known to be too old for that. If all members respond, it also starts with the
+// highest semantics version, so that it refuses no request once it is ready.
 func (o *Opener) Bootstrap(ctx context.Context, first *lockcmd.Bootstrap) []lockcmd.Command {
 	members := o.survey(ctx, func(members []Member) bool { return all(members, isUp) })
 	first.TokenFloor = max(o.floor(members), uint64(lockcmd.FirstToken(0)-1)) // 0 would mean semantics version 0
 	if slices.ContainsFunc(members, isOld) {
 		return []lockcmd.Command{first}
 	}
-	return []lockcmd.Command{first, o.beginTerm(first.TokenFloor, lockcmd.GraceOfNewCluster)}
+	commands := []lockcmd.Command{first, o.beginTerm(first.TokenFloor, lockcmd.GraceOfNewCluster)}
+	if all(members, isUp) {
+		commands = append(commands, &lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion})
+	}
+	return commands
 }
 
 // Open returns the commands that must precede all others of a term, given the active semantics version. It

@@ -90,12 +90,13 @@ func TestTermActivatesTheVersionOnlyIfAllMembersSupportIt(t *testing.T) {
 	wantCommands(t, open(down(voter(0))))
 }
 
-// HF-23.10
+// HF-23.10, HF-10.7
 func TestNewClusterStartsInTheGracePeriod(t *testing.T) {
 	bootstrap := func(third Member) []lockcmd.Command {
 		return newOpener(lockcmd.NoGrace, []Member{voter(time.Hour), voter(0), third}, nil).Bootstrap(t.Context(), &lockcmd.Bootstrap{})
 	}
 	first := &lockcmd.Bootstrap{TokenFloor: uint64(noon.UnixMicro())}
-	wantCommands(t, bootstrap(voter(0)), first, begin(0, lockcmd.GraceOfNewCluster))
+	wantCommands(t, bootstrap(voter(0)), first, begin(0, lockcmd.GraceOfNewCluster), &lockcmd.SetSemantics{Version: lockcmd.MaxSemanticsVersion})
+	wantCommands(t, bootstrap(down(voter(0))), first, begin(0, lockcmd.GraceOfNewCluster))
 	wantCommands(t, bootstrap(oldVoter), first)
 }
