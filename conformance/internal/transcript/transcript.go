@@ -3,9 +3,12 @@
 package transcript
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-dev/holdfast/conformance/internal/match"
@@ -154,12 +157,28 @@ func (ex *execution) perform(step *pb.Step) error {
 	if ex.steps > maxStepsPerInstant {
 		return errors.New("the SDK is in a loop that lets no time pass")
 	}
-	for _, o := range result.GetObservations() {
+	// An SDK's threads send the calls of one step in any order, which must not decide the order of the replies.
+	observations := slices.SortedStableFunc(slices.Values(result.GetObservations()), func(a, b *pb.Observation) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.GetSent().GetNode(), b.GetSent().GetNode()),
+			cmp.Compare(a.GetSent().GetMethod(), b.GetSent().GetMethod()))
+	})
+	for _, o := range observations {
 		if err := ex.observe(o); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// rank puts the start of an event stream before other calls, and all calls before their cancellations and results.
+func rank(o *pb.Observation) int {
+	switch {
+	case strings.HasSuffix(o.GetSent().GetMethod(), "/Events"):
+		return 0
+	case o.GetSent() != nil:
+		return 1
+	}
+	return 2
 }
 
 func (ex *execution) observe(o *pb.Observation) error {
