@@ -9,16 +9,17 @@ set -euo pipefail
 logs=.cache/logs
 
 run() {
-	local name=$1 result=PASS
+	local name=$1 result=PASS cpu TIMEFORMAT='%0U + %0S'
 	shift
 	mkdir -p "$logs"
 	SECONDS=0
 	echo "=== RUN  $name (output: $logs/$name.log)"
-	"$@" > "$logs/$name.log" 2>&1 || result=FAIL
+	{ time "$@" > "$logs/$name.log" 2>&1; } 2> "$logs/$name.cpu" || result=FAIL
+	cpu=$(($(tail -n 1 "$logs/$name.cpu")))
 	echo "$result $SECONDS" > "$logs/$name.result"
-	echo "$SECONDS $result $name" >> "$logs/durations"
+	echo "$SECONDS $result $name $cpu" >> "$logs/durations"
 	cat "$logs/$name.log"
-	echo "=== $result $name (${SECONDS}s)"
+	echo "=== $result $name (${SECONDS}s, ${cpu}s of CPU)"
 }
 
 passed() {
@@ -35,7 +36,7 @@ old-targets() {
 
 durations() {
 	printf '\nDurations\n'
-	sort -rn "$logs/durations" | awk '{ printf "  %s  %-24s %4ss\n", $2, $3, $1 }'
+	sort -rn "$logs/durations" | awk '{ printf "  %s  %-24s %4ss, %4ss of CPU\n", $2, $3, $1, $4 }'
 }
 
 # summary adds the steps that ran as prerequisites.
