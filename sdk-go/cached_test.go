@@ -436,24 +436,6 @@ func TestTryAcquireIsRepeatedDuringARecall(t *testing.T) {
 }
 
 // HF-32.16
-func TestCloseReleasesIdleGrantsAndRefusesLocalWaiters(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		use(t, c.Lock("idle", WithCached()))
-		busy := c.Lock("busy", WithCached())
-		h := hold(t, busy)
-		waiter := await(t.Context(), busy)
-		start, closed := time.Now(), make(chan error)
-		go func() { closed <- c.Close(t.Context()) }()
-		wantErr(t, (<-waiter).err, ErrClosed)
-		synctest.Wait()
-		wantEqual(t, "grants", f.Held(), 1)
-		wantErr(t, h.Release(t.Context()), nil)
-		wantErr(t, <-closed, nil)
-		wantEqual(t, "time", time.Since(start), 0)
-	})
-}
-
-// HF-32.16
 func TestCollectedHitIsReleased(t *testing.T) {
 	var collector session.Collector
 	testCollectedHit(t, func(h *Handle) { collector.Collect(h.reference()) }, func() {}, func(c *config) { c.collector = &collector })

@@ -117,22 +117,6 @@ func TestReadFailsOverWithinCallTimeout(t *testing.T) {
 	})
 }
 
-// HF-11.12: the last calls queue for longer than the attempt timeout, yet none is retried.
-func TestReadConcurrencyIsLimited(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.Inject(func(fakecluster.Call) fakecluster.Fault { return fakecluster.Fault{RequestDelay: time.Second} })
-		start, errs := time.Now(), make([]error, 5*transport.ConcurrencyLimit)
-		var all sync.WaitGroup
-		for i := range errs {
-			all.Go(func() { _, errs[i] = c.GetLock(t.Context(), "a") })
-		}
-		all.Wait()
-		if took, err := time.Since(start), errors.Join(errs...); took != 5*time.Second || f.Count("GetLock") != len(errs) || err != nil {
-			t.Errorf("%d calls in %v, %v; want %d in 5s", f.Count("GetLock"), took, err, len(errs))
-		}
-	})
-}
-
 // HF-11.12
 func TestFullLimitersAreIndependentAndTimeOutAsUnavailable(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {

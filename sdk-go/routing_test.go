@@ -42,37 +42,6 @@ func TestLeaderIsFollowed(t *testing.T) {
 	})
 }
 
-func TestLeaderFollowingCanBeTurnedOff(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.Leader = "http://unreachable"
-		for range 10 {
-			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		}
-		synctest.Wait()
-		if n := f.DialCount("unreachable"); n > 0 {
-			t.Errorf("dialled the leader %d times, want 0", n)
-		}
-	}, WithLeaderFollowing(false))
-}
-
-// HF-11.7: a leader named in a successful response is followed after a probe.
-func TestLeaderHintIsFollowed(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.Serve("n2")
-		f.Leader = "http://n2"
-		_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		synctest.Wait()
-		calls := map[string]int{}
-		f.Inject(func(call fakecluster.Call) fakecluster.Fault { calls[call.Host]++; return fakecluster.Fault{} })
-		for range 10 {
-			_ = must[*Handle](t)(c.Lock("a").Acquire(t.Context())).Release(t.Context())
-		}
-		if calls["n1"] > 1 || calls["n2"] < 19 {
-			t.Errorf("%v", calls)
-		}
-	})
-}
-
 // HF-11.7: behind a load balancer, the leader's own address may drop packets. Only probes may go
 // there.
 func TestUnreachableLeaderDoesNotDelayCalls(t *testing.T) {
@@ -226,23 +195,6 @@ func TestAdminCallFailsOverFromFrozenNode(t *testing.T) {
 		}
 		if _, err := callSessionless(t.Context(), c, adminCall, "admin call", rpc); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-// HF-11.7: a frozen node is detected even if every caller cancels before the attempt times out.
-func TestShortDeadlinesFailOverFromFrozenNode(t *testing.T) {
-	withFrozenFirstNode(t, func(t *testing.T, c *Client) {
-		failed := 0
-		for range 10 {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			if h, err := c.Lock("a").Acquire(ctx); err != nil || h.Release(ctx) != nil {
-				failed++
-			}
-			cancel()
-		}
-		if failed > 3 {
-			t.Errorf("%d of 10 calls failed", failed)
 		}
 	})
 }

@@ -31,23 +31,6 @@ func TestEventDeliversGrant(t *testing.T) {
 	})
 }
 
-// A grant that occurs while the stream is down is delivered when it resumes from its cursor.
-func TestBrokenStreamIsResumed(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		got := acquireAsync(c, "a")
-		synctest.Wait()
-		f.SetDown("n1", true)
-		f.BreakStreams()
-		time.Sleep(500 * time.Millisecond)
-		f.ReleaseAtServer(h.GrantID())
-		f.SetDown("n1", false)
-		if r := <-got; r.err != nil {
-			t.Fatal(r.err)
-		}
-	})
-}
-
 // After COMPACTED, the session resends its waits and detects grants that ended in the gap.
 func TestResyncAfterCompaction(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {

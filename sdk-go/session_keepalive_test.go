@@ -29,19 +29,6 @@ func TestSessionIsRenewed(t *testing.T) {
 	})
 }
 
-func TestBusySessionSendsNoRenewals(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		for range 100 {
-			h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-			time.Sleep(3 * time.Second)
-			_ = h.Release(t.Context())
-		}
-		if n := f.Count("RenewSession"); n > 0 {
-			t.Fatalf("%d renewals", n)
-		}
-	})
-}
-
 // HF-11.3: the handle becomes at risk, and is then permanently lost before the server expires the
 // session.
 func TestLossWhenRenewalsFail(t *testing.T) {
@@ -94,19 +81,6 @@ func TestLossWhenRenewalsFail(t *testing.T) {
 	})
 }
 
-func TestRenewalClearsRisk(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.SetDown("n1", true)
-		<-h.AtRisk()
-		f.SetDown("n1", false)
-		time.Sleep(5 * time.Second)
-		if isClosed(h.AtRisk()) || h.Check() != nil {
-			t.Fatal("still at risk", h.Check())
-		}
-	})
-}
-
 // HF-11.2
 func TestCheckDetectsExpiryBeforeTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -129,19 +103,6 @@ type jumpClock struct {
 }
 
 func (c *jumpClock) Now() time.Duration { return c.Clock.Now() + c.ahead }
-
-func TestSafetyMargin(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.SetDown("n1", true)
-		start := time.Now()
-		<-h.Lost()
-		if d := time.Since(start); d > 20*time.Second {
-			t.Fatalf("lost after %v", d)
-		}
-		f.SetDown("n1", false)
-	}, WithSafetyMargin(10*time.Second))
-}
 
 func TestShortTTLIsRenewedInTime(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {

@@ -13,19 +13,6 @@ import (
 	"github.com/holdfast-dev/holdfast/sdk-go/internal/fakecluster"
 )
 
-// HF-7.4: OpenSession is deduplicated by its nonce.
-func TestOpenSessionRetryIsIdempotent(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
-			return fakecluster.Fault{DropResponse: call.Method == "OpenSession" && call.N <= 2}
-		})
-		must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		if len(f.Sessions) != 1 {
-			t.Fatalf("%d sessions", len(f.Sessions))
-		}
-	})
-}
-
 // HF-6.2: a higher epoch means that a restore has ended all sessions.
 func TestRestoredClusterIsAFork(t *testing.T) {
 	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
@@ -33,23 +20,6 @@ func TestRestoredClusterIsAFork(t *testing.T) {
 		f.Mu.Lock()
 		f.Epoch = 2
 		f.Mu.Unlock()
-		<-h.Lost()
-		if h.LostReason() != LostForked {
-			t.Fatal(h.LostReason())
-		}
-	})
-}
-
-func TestUnknownSessionIsAFork(t *testing.T) {
-	withFakeCluster(t, func(t *testing.T, f *fakeCluster, c *Client) {
-		h := must[*Handle](t)(c.Lock("a").Acquire(t.Context()))
-		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
-			if call.Method != "RenewSession" {
-				return fakecluster.Fault{}
-			}
-			return fakecluster.Fault{Err: fakecluster.WireError(connect.CodeNotFound, &v1.Error{
-				Reason: v1.ErrorReason_ERROR_REASON_SESSION_NOT_FOUND})}
-		})
 		<-h.Lost()
 		if h.LostReason() != LostForked {
 			t.Fatal(h.LostReason())

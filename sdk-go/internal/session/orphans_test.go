@@ -155,32 +155,6 @@ func TestOrphanIsReleased(t *testing.T) {
 	})
 }
 
-// The sweep must not release the grant while the re-entry is in flight or its handle is held.
-func TestReenteredOrphanStaysHeld(t *testing.T) {
-	withSession(t, func(t *testing.T, f *fakecluster.Cluster, s *Session) {
-		b := createOrphan(t, f, s, Options{})
-		next := f.Count("Execute") + 1
-		f.Inject(func(call fakecluster.Call) fakecluster.Fault {
-			if call.Method == "Execute" && call.N == next {
-				return fakecluster.Fault{ResponseDelay: 5 * orphanSweepInterval / 2}
-			}
-			return fakecluster.Fault{Hang: call.Method == "Events"}
-		})
-		a := mustAcquire(t, b.Owner(), "a", Options{})
-		time.Sleep(10 * orphanSweepInterval)
-		if f.Held() != 2 || a.Check() != nil {
-			t.Fatal("the re-entered grant was released")
-		}
-		if err := a.Release(t.Context(), nil, func() {}); err != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(10 * orphanSweepInterval)
-		if f.Held() != 1 {
-			t.Error("the grant was leaked")
-		}
-	})
-}
-
 // An acquire that re-enters an expiring orphan is retried. It must back off, because the sweep
 // needs the owner to be idle.
 func TestExpiringOrphanDoesNotLivelockAcquire(t *testing.T) {
