@@ -12,7 +12,7 @@ import (
 const implicitRequest = 1
 
 // acquire authorizes and deduplicates an Acquire, and executes it if it is new (HF-4).
-func (t *Table) acquire(c *lockcmd.Acquire) {
+func (t *engine) acquire(c *lockcmd.Acquire) {
 	if c.Session == 0 {
 		t.acquireSessionless(c)
 		return
@@ -32,7 +32,7 @@ func (t *Table) acquire(c *lockcmd.Acquire) {
 
 // acquireSessionless runs an acquire in a new implicit session, unless its nonce marks it as a
 // retry (HF-4.12).
-func (t *Table) acquireSessionless(c *lockcmd.Acquire) {
+func (t *engine) acquireSessionless(c *lockcmd.Acquire) {
 	key := state.AcquireNonce(c)
 	digest := t.digest(c)
 	if n := t.state.Nonces[key]; c.Nonce != "" && n != nil {
@@ -66,7 +66,7 @@ func (t *Table) acquireSessionless(c *lockcmd.Acquire) {
 }
 
 // retrySessionless returns the current result of the acquire that first used the nonce.
-func (t *Table) retrySessionless(n *state.Nonce, digest uint64) {
+func (t *engine) retrySessionless(n *state.Nonce, digest uint64) {
 	if n.Session == 0 {
 		t.result.Outcome, t.result.First = lockcmd.Cancelled, n.CancelIndex
 		return
@@ -98,7 +98,7 @@ func (t *Table) retrySessionless(n *state.Nonce, digest uint64) {
 
 // processAcquire executes a new acquire. In the order of HF-4.3, it checks for re-entry, checks the
 // quota, and then grants or queues the request. If it returns a rejection, the caller must record it.
-func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint64) *admit.Rejection {
+func (t *engine) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint64) *admit.Rejection {
 	ns := s.NS
 	required, no := admit.RequiredParents(t.state, s, c.Parents, s.Implicit && c.Request == implicitRequest)
 	if no != nil {
@@ -152,7 +152,7 @@ func (t *Table) processAcquire(s *state.Session, c *lockcmd.Acquire, digest uint
 }
 
 // grantImmediately creates the grant for an acquire that does not have to wait.
-func (t *Table) grantImmediately(s *state.Session, c *lockcmd.Acquire, spec *admit.GrantSpec, slotLimits []uint32, digest uint64) {
+func (t *engine) grantImmediately(s *state.Session, c *lockcmd.Acquire, spec *admit.GrantSpec, slotLimits []uint32, digest uint64) {
 	if slotLimits != nil {
 		spec.Named, _ = admit.AssignSlots(s.NS, spec.Named, slotLimits) // admit.ResolvePermits has ruled out a failure
 	}
@@ -166,7 +166,7 @@ func (t *Table) grantImmediately(s *state.Session, c *lockcmd.Acquire, spec *adm
 // startImplicitTTL resets an implicit session's deadline, which included the wait limit, to one TTL
 // from now. No other operation can shorten a deadline (HF-4.12). It is skipped if the session has
 // another grant, because that holder relies on the current deadline (HF-2.6).
-func (t *Table) startImplicitTTL(s *state.Session, request uint64) {
+func (t *engine) startImplicitTTL(s *state.Session, request uint64) {
 	if s.Implicit && request == implicitRequest && s.Grants.Len == 1 {
 		t.state.Store.Touch(s.Header())
 		s.Deadline = t.state.Globals.Time + s.TTL
@@ -174,7 +174,7 @@ func (t *Table) startImplicitTTL(s *state.Session, request uint64) {
 	}
 }
 
-func (t *Table) setGranted(g *state.Grant) {
+func (t *engine) setGranted(g *state.Grant) {
 	t.result.Outcome = lockcmd.Granted
 	t.result.Grant = t.grantInfo(g)
 	t.setResultSession(g.Session())
@@ -183,7 +183,7 @@ func (t *Table) setGranted(g *state.Grant) {
 // grantOrQueue inserts a new acquire or upgrade into the wait order and applies the grant rule at
 // that position (HF-4.3). If the request is grantable, it calls grant. Otherwise the request waits,
 // unless its wait limit is 0, a queue is full or a quota is reached. See lockcmd.Hints for provisional.
-func (t *Table) grantOrQueue(r *state.Request, wait lockcmd.Millis, provisional bool, grant func()) {
+func (t *engine) grantOrQueue(r *state.Request, wait lockcmd.Millis, provisional bool, grant func()) {
 	t.enqueue(r)
 	if conflict.Grantable(r) {
 		t.countOvertakes(r, nil)
@@ -212,7 +212,7 @@ func (t *Table) grantOrQueue(r *state.Request, wait lockcmd.Millis, provisional 
 
 // startWait adds an enqueued request to the replicated state and resolves any deadlock that it
 // causes.
-func (t *Table) startWait(r *state.Request) {
+func (t *engine) startWait(r *state.Request) {
 	t.state.AttachWait(r)
 	t.state.Store.Add(r)
 	if r.Grant != nil {
@@ -240,7 +240,7 @@ func (t *Table) startWait(r *state.Request) {
 }
 
 // setQueued fills in a Queued result with the waiter's current position (HF-4.2).
-func (t *Table) setQueued(r *state.Request) {
+func (t *engine) setQueued(r *state.Request) {
 	t.result.Outcome = lockcmd.Queued
 	t.result.Arrival = r.Arrival
 	t.setResultSession(r.Session)
@@ -250,7 +250,7 @@ func (t *Table) setQueued(r *state.Request) {
 }
 
 // emitImmediate reports an acquire or conversion that took effect without waiting.
-func (t *Table) emitImmediate(kind lockcmd.EventKind, g *state.Grant, id uint64, claims []lockcmd.Claim, info lockcmd.GrantInfo) {
+func (t *engine) emitImmediate(kind lockcmd.EventKind, g *state.Grant, id uint64, claims []lockcmd.Claim, info lockcmd.GrantInfo) {
 	s := g.Session()
 	t.emit(lockcmd.Event{
 		Kind: kind, Namespace: s.Namespace, Principal: s.Principal, Session: s.ID, Owner: g.Owner.Key,
@@ -258,9 +258,7 @@ func (t *Table) emitImmediate(kind lockcmd.EventKind, g *state.Grant, id uint64,
 	})
 }
 
-// MustWait is a batching hint. It returns true if the acquire has a wait limit and another owner
-// currently holds a conflicting lock. It can return false for an acquire that would wait.
-func (t *Table) MustWait(c *lockcmd.Acquire) bool {
+func (t *engine) MustWait(c *lockcmd.Acquire) bool {
 	st := t.state
 	ns := st.Namespaces[c.Namespace]
 	if s := st.Sessions[c.Session]; s != nil {

@@ -19,7 +19,7 @@ import (
 // all others. Namespaces are thus served round-robin while there is a backlog.
 
 // finishBacklog ends the backlog's work for this batch.
-func (t *Table) finishBacklog() {
+func (t *engine) finishBacklog() {
 	b := &t.state.Backlog
 	if q := b.ByNamespace[b.LastServed]; q != nil && !t.state.IsV0() {
 		t.state.Globals.BackSeq++
@@ -41,7 +41,7 @@ func (t *Table) finishBacklog() {
 
 // deferGrants records that a namespace still has to be served. A namespace has at most one
 // such item pending. If front is true, the item goes to the head of the backlog.
-func (t *Table) deferGrants(ns *state.Namespace, front bool) {
+func (t *engine) deferGrants(ns *state.Namespace, front bool) {
 	t.state.Backlog.Changed[ns.Name] = true
 	if ns.PendingGrants != nil && !front {
 		return
@@ -59,7 +59,7 @@ func (t *Table) deferGrants(ns *state.Namespace, front bool) {
 }
 
 // clearPendingGrants marks the namespace's deferred grants as done.
-func (t *Table) clearPendingGrants(ns *state.Namespace) {
+func (t *engine) clearPendingGrants(ns *state.Namespace) {
 	if item := ns.PendingGrants; item != nil {
 		t.state.Store.Touch(item.Header())
 		item.Done, ns.PendingGrants = true, nil
@@ -67,13 +67,13 @@ func (t *Table) clearPendingGrants(ns *state.Namespace) {
 }
 
 // resumeLater continues a scan from the backlog. The item's arrival or grant is its cursor.
-func (t *Table) resumeLater(ns *state.Namespace, item *state.BacklogItem) {
+func (t *engine) resumeLater(ns *state.Namespace, item *state.BacklogItem) {
 	t.state.EnqueueBacklog(ns, item)
 	t.state.Backlog.Resumable[item.ResumeKey()] = item
 }
 
 // restartScan moves the cursor of a pending scan back to the start, and reports whether there is one.
-func (t *Table) restartScan(key state.ResumeKey) bool {
+func (t *engine) restartScan(key state.ResumeKey) bool {
 	item := t.state.Backlog.Resumable[key]
 	if item != nil {
 		t.state.Store.Touch(item.Header())
@@ -84,7 +84,7 @@ func (t *Table) restartScan(key state.ResumeKey) bool {
 
 // drainBacklog processes the backlog until the batch's budget is spent. After each unit of work it
 // grants the waiters that became grantable.
-func (t *Table) drainBacklog() {
+func (t *engine) drainBacklog() {
 	for t.state.HasBacklog() && t.hasBacklogSteps() {
 		item := t.state.Backlog.Queues[0].First()
 		if t.isItemDone(item) {
@@ -106,7 +106,7 @@ func (t *Table) drainBacklog() {
 }
 
 // isItemDone reports whether an item has no work left.
-func (t *Table) isItemDone(item *state.BacklogItem) bool {
+func (t *engine) isItemDone(item *state.BacklogItem) bool {
 	//exhaustive:enforce
 	switch item.Kind {
 	case state.ItemEndSession:
@@ -128,7 +128,7 @@ func (t *Table) isItemDone(item *state.BacklogItem) bool {
 }
 
 // processItem performs one unit of an item's work.
-func (t *Table) processItem(ns *state.Namespace, item *state.BacklogItem) {
+func (t *engine) processItem(ns *state.Namespace, item *state.BacklogItem) {
 	if item.Kind != state.ItemPendingGrants {
 		t.budget--
 	}
@@ -172,7 +172,7 @@ func (t *Table) processItem(ns *state.Namespace, item *state.BacklogItem) {
 }
 
 // endScheduledGrant removes a grant for the backlog. Only the grant of a deadlock victim can still be live.
-func (t *Table) endScheduledGrant(g *state.Grant) {
+func (t *engine) endScheduledGrant(g *state.Grant) {
 	if !g.IsEnding() {
 		t.setEnding(g, lockcmd.VictimReleased, "")
 	}

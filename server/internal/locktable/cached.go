@@ -19,7 +19,7 @@ import (
 // A waiter needs no second attempt. A marked grant is a listener, so notifyListeners recalls it.
 
 // confirmUse clears the mark of a grant, if it has one (HF-32.3).
-func (t *Table) confirmUse(g *state.Grant) {
+func (t *engine) confirmUse(g *state.Grant) {
 	if g.Cache != state.Marked {
 		return
 	}
@@ -31,14 +31,14 @@ func (t *Table) confirmUse(g *state.Grant) {
 
 // confirmOwner clears the mark of an owner's grant, because the owner makes another request. An owner with a marked
 // grant therefore never waits, and has no second grant.
-func (t *Table) confirmOwner(o *state.Owner) {
+func (t *engine) confirmOwner(o *state.Owner) {
 	if o.Grants.Len == 1 {
 		t.confirmUse(t.state.Store.Grants.At(o.Grants.First))
 	}
 }
 
 // recall gives a notice to the marked grants that have refused a try-acquire (HF-32.4).
-func (t *Table) recall(r *state.Request) {
+func (t *engine) recall(r *state.Request) {
 	found := map[lockcmd.GrantID]*state.Grant{}
 	t.state.TrySearch(func() { conflict.FindRecalls(r, found) })
 	t.notify(found)

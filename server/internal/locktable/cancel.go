@@ -8,7 +8,7 @@ import (
 
 // cancel ends a wait (HF-4.9). If the request has not arrived yet, the cancellation is recorded and
 // applies when it does.
-func (t *Table) cancel(c *lockcmd.Cancel) {
+func (t *engine) cancel(c *lockcmd.Cancel) {
 	if c.Session == 0 {
 		t.cancelByNonce(c)
 		return
@@ -21,7 +21,7 @@ func (t *Table) cancel(c *lockcmd.Cancel) {
 	t.cancelRequest(s, c.Request)
 }
 
-func (t *Table) cancelRequest(s *state.Session, id uint64) {
+func (t *engine) cancelRequest(s *state.Session, id uint64) {
 	entry, r := t.state.FindDedupEntry(s, id), s.WaitsByID[id]
 	switch {
 	case entry != nil && entry.Kind == state.DedupImmediate:
@@ -45,7 +45,7 @@ func (t *Table) cancelRequest(s *state.Session, id uint64) {
 // cancelByNonce cancels a sessionless acquire (HF-4.12). If the acquire has not arrived yet, the
 // nonce is recorded as cancelled. Its digest field then stores the Cancel's offset in the batch,
 // which Restore needs to rebuild the eviction order.
-func (t *Table) cancelByNonce(c *lockcmd.Cancel) {
+func (t *engine) cancelByNonce(c *lockcmd.Cancel) {
 	key := state.CancelNonce(c)
 	n := t.state.Nonces[key]
 	if n == nil {

@@ -143,7 +143,7 @@ func TestLargeResultsCannotReplaceSmallOnesAboveShare(t *testing.T) {
 	f.MustApply(t, &lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: 1, MinShare: testMinShare}}, lockcmd.Done)
 	before := f.State().Memory.Bytes
 	for ; c.Request <= 1100; c.Request++ {
-		locktable.AddDedupEntry(f.Table, f.State().Sessions[c.Session], c.Request, 0, state.DedupWaitable, &lockcmd.Result{Cause: lockcmd.NewCause(lockcmd.ClaimNotDeclared, name)})
+		locktable.AddDedupEntry(locktable.EngineOf(f.Table), f.State().Sessions[c.Session], c.Request, 0, state.DedupWaitable, &lockcmd.Result{Cause: lockcmd.NewCause(lockcmd.ClaimNotDeclared, name)})
 	}
 	if f.State().Memory.Bytes > before {
 		t.Errorf("the results grew from %d to %d bytes", before, f.State().Memory.Bytes)
@@ -181,7 +181,7 @@ func TestDeadlockReportsHaveSizeLimit(t *testing.T) {
 		steps[i].Name = strings.Repeat("n", 512)
 	}
 	for range 200 {
-		locktable.ReportDeadlock(f.Table, f.State().Namespaces[lockcmd.DefaultNamespace], steps, lockcmd.Index{})
+		locktable.ReportDeadlock(locktable.EngineOf(f.Table), f.State().Namespaces[lockcmd.DefaultNamespace], steps, lockcmd.Index{})
 	}
 	if got := locktable.StateOf(f.Restored(t)).ReportBytes; got > locktable.MaxReportBytes || got < locktable.MaxReportBytes*9/10 {
 		t.Errorf("the reports have %d bytes, want just under %d", got, locktable.MaxReportBytes)

@@ -10,7 +10,7 @@ import (
 
 // This file authorizes the commands for API tokens and directory records, and passes them to package catalog.
 
-func (t *Table) createToken(c *lockcmd.CreateToken) {
+func (t *engine) createToken(c *lockcmd.CreateToken) {
 	if t.require(admit.Admin(t.state, c)) {
 		t.finishTokenCommand(t.state.Catalog.CreateToken(catalog.APIToken{
 			ID: c.ID, Name: c.Name, Hash: c.Hash, CreatedAt: c.CreatedAt, ExpiresAt: c.ExpiresAt, CreatedBy: c.Principal,
@@ -18,14 +18,14 @@ func (t *Table) createToken(c *lockcmd.CreateToken) {
 	}
 }
 
-func (t *Table) revokeToken(c *lockcmd.RevokeToken) {
+func (t *engine) revokeToken(c *lockcmd.RevokeToken) {
 	if t.require(admit.Admin(t.state, c)) {
 		t.finishTokenCommand(t.state.Catalog.RevokeToken(c.ID))
 	}
 }
 
 // finishTokenCommand sets the result, and makes later exports supersede earlier ones.
-func (t *Table) finishTokenCommand(changed bool, err error) {
+func (t *engine) finishTokenCommand(changed bool, err error) {
 	t.state.PublishTokens()
 	if changed && t.state.Globals.Sharding.IsDirectory {
 		t.state.Globals.APITokenVersion++
@@ -43,13 +43,12 @@ func (t *Table) finishTokenCommand(changed bool, err error) {
 	}
 }
 
-// ExportTokens encodes the unrevoked API tokens for lockcmd.SyncTokens. The result changes only when they do.
-func (t *Table) ExportTokens() []byte {
+func (t *engine) ExportTokens() []byte {
 	return t.state.Catalog.ExportTokens(t.state.Globals.APITokenVersion)
 }
 
 // syncTokens imports the directory's tokens into a member, unless it has imported later ones (HF-30.13).
-func (t *Table) syncTokens(c *lockcmd.SyncTokens) {
+func (t *engine) syncTokens(c *lockcmd.SyncTokens) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
@@ -67,13 +66,11 @@ func (t *Table) syncTokens(c *lockcmd.SyncTokens) {
 	t.state.PublishTokens()
 }
 
-// DirectoryRevision returns the number of successful lockcmd.UpdateDirectory commands.
-func (t *Table) DirectoryRevision() uint64 { return t.state.Globals.DirectoryRevision }
+func (t *engine) DirectoryRevision() uint64 { return t.state.Globals.DirectoryRevision }
 
-// DirectoryRecord returns the value of a record, or nil. The caller may retain it, but must not modify it.
-func (t *Table) DirectoryRecord(key string) []byte { return t.state.Catalog.Record(key) }
+func (t *engine) DirectoryRecord(key string) []byte { return t.state.Catalog.Record(key) }
 
-func (t *Table) updateDirectory(c *lockcmd.UpdateDirectory) {
+func (t *engine) updateDirectory(c *lockcmd.UpdateDirectory) {
 	t.result.Revision = t.state.Globals.DirectoryRevision
 	if c.ExpectedRevision != t.state.Globals.DirectoryRevision {
 		t.reject(lockcmd.RevisionMismatch)

@@ -8,7 +8,7 @@ import (
 
 // convert changes the mode of one claim (HF-5.2). A downgrade takes effect immediately, while an
 // upgrade is queued like an acquire.
-func (t *Table) convert(c *lockcmd.Convert) {
+func (t *engine) convert(c *lockcmd.Convert) {
 	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
@@ -58,7 +58,7 @@ func (t *Table) convert(c *lockcmd.Convert) {
 }
 
 // downgrade weakens or drops a claim. The fencing token does not change.
-func (t *Table) downgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, to lockcmd.Claim, unchanged bool, digest uint64) {
+func (t *engine) downgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, to lockcmd.Claim, unchanged bool, digest uint64) {
 	if !unchanged {
 		t.setClaim(g, to)
 		t.emitImmediate(lockcmd.EventConverted, g, c.Request, []lockcmd.Claim{to}, t.grantInfo(g))
@@ -71,7 +71,7 @@ func (t *Table) downgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, 
 }
 
 // requestUpgrade grants or queues a conversion to a mode that the claim does not cover.
-func (t *Table) requestUpgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, to lockcmd.Claim, digest uint64) {
+func (t *engine) requestUpgrade(s *state.Session, c *lockcmd.Convert, g *state.Grant, to lockcmd.Claim, digest uint64) {
 	o := g.Owner
 	r := &state.Request{
 		Arrival: t.state.At, ArrivedAt: t.state.Globals.Time, Session: s, ID: c.Request, Digest: digest,
@@ -99,7 +99,7 @@ func (t *Table) requestUpgrade(s *state.Session, c *lockcmd.Convert, g *state.Gr
 }
 
 // upgrade applies a granted upgrade and issues a new fencing token (HF-6.1).
-func (t *Table) upgrade(g *state.Grant, to lockcmd.Claim) {
+func (t *engine) upgrade(g *state.Grant, to lockcmd.Claim) {
 	t.setClaim(g, to)
 	g.MutableExtras().NewToken = t.state.NextToken()
 	t.wakeForMinHolds(g)
@@ -107,7 +107,7 @@ func (t *Table) upgrade(g *state.Grant, to lockcmd.Claim) {
 
 // setClaim changes one named claim and updates the holds on its ancestors. The next event must be
 // the one that reports the conversion.
-func (t *Table) setClaim(g *state.Grant, to lockcmd.Claim) {
+func (t *engine) setClaim(g *state.Grant, to lockcmd.Claim) {
 	t.converted = new(g.HoldRecord())
 	t.state.UnindexGrant(g)
 	defer t.state.IndexGrant(g)

@@ -17,7 +17,7 @@ import (
 
 // deduplicate applies the caller's acknowledgement and looks up its request ID. It returns true if
 // that has determined the result, because the command is a retry or its ID is stale or reused.
-func (t *Table) deduplicate(s *state.Session, c *lockcmd.Caller, digest uint64, kind state.DedupKind) bool {
+func (t *engine) deduplicate(s *state.Session, c *lockcmd.Caller, digest uint64, kind state.DedupKind) bool {
 	t.acknowledge(s, c.Acked)
 	if c.Request == 0 {
 		return false
@@ -54,7 +54,7 @@ func (t *Table) deduplicate(s *state.Session, c *lockcmd.Caller, digest uint64, 
 
 // replay fills in the result from a deduplication entry. The grant's deadlines and end reason
 // reflect the current state (HF-7.2, HF-2.9).
-func (t *Table) replay(entry *state.DedupEntry) {
+func (t *engine) replay(entry *state.DedupEntry) {
 	r := t.result
 	r.First, r.Outcome, r.Rejection = entry.FirstIndex, entry.Outcome, entry.Rejection
 	r.Ended, r.Detail = entry.Ended, entry.Detail()
@@ -78,7 +78,7 @@ func (t *Table) replay(entry *state.DedupEntry) {
 }
 
 // recordResult caches the current result if the command has a request ID (HF-7.2).
-func (t *Table) recordResult(s *state.Session, c *lockcmd.Caller, digest uint64, kind state.DedupKind) {
+func (t *engine) recordResult(s *state.Session, c *lockcmd.Caller, digest uint64, kind state.DedupKind) {
 	if c.Request == 0 {
 		return
 	}
@@ -86,7 +86,7 @@ func (t *Table) recordResult(s *state.Session, c *lockcmd.Caller, digest uint64,
 }
 
 // addDedupEntry caches a result. This may evict an older one, even from another session.
-func (t *Table) addDedupEntry(s *state.Session, request, digest uint64, kind state.DedupKind, r *lockcmd.Result) {
+func (t *engine) addDedupEntry(s *state.Session, request, digest uint64, kind state.DedupKind, r *lockcmd.Result) {
 	entry := t.state.Store.NewDedupEntry()
 	entry.Session, entry.Request, entry.Digest, entry.Kind = s, request, digest, kind
 	entry.Outcome, entry.Rejection, entry.Ended = r.Outcome, r.Rejection, r.Ended
@@ -110,7 +110,7 @@ func (t *Table) addDedupEntry(s *state.Session, request, digest uint64, kind sta
 }
 
 // acknowledge drops the entries with IDs up to acked and raises the floor to it (HF-7.2).
-func (t *Table) acknowledge(s *state.Session, acked uint64) {
+func (t *engine) acknowledge(s *state.Session, acked uint64) {
 	if acked == 0 || acked <= s.Floor && s.Dedup.Len == 0 {
 		return
 	}
@@ -145,7 +145,7 @@ func (t *Table) acknowledge(s *state.Session, acked uint64) {
 const maxPurgesPerBatch = 4096
 
 // purgeEndedSessions drops deduplication entries that no retry can reach anymore.
-func (t *Table) purgeEndedSessions() {
+func (t *engine) purgeEndedSessions() {
 	for remaining := maxPurgesPerBatch; remaining > 0 && t.state.PurgeQueue.Len() > 0; {
 		s := t.state.PurgeQueue.All()[0]
 		// Removing a session without entries must not count toward the limit. A replica restored from a
@@ -161,7 +161,7 @@ func (t *Table) purgeEndedSessions() {
 
 // digest hashes a command's arguments. It distinguishes a retry from a different command that
 // reuses the request ID or nonce (HF-7.1).
-func (t *Table) digest(c lockcmd.Command) uint64 {
+func (t *engine) digest(c lockcmd.Command) uint64 {
 	t.digestBuf.Encoder = t.digestBuf.Encoder[:0]
 	t.digestBuf.DigestInput(c)
 	return xxhash.Sum64(t.digestBuf.Encoder)
@@ -179,7 +179,7 @@ func (t *Table) digest(c lockcmd.Command) uint64 {
 
 // limitResults makes room for the result of the given size that a session has just stored. An account that is
 // out of bytes frees at least as many, which takes at most 11 evictions.
-func (t *Table) limitResults(s *state.Session, size int64) {
+func (t *engine) limitResults(s *state.Session, size int64) {
 	if t.state.IsV0() {
 		t.limitResultsV0(s)
 		return
@@ -199,7 +199,7 @@ func (t *Table) limitResults(s *state.Session, size int64) {
 }
 
 // evictOldestEntry drops a session's oldest entry and raises the floor to its ID (HF-7.2).
-func (t *Table) evictOldestEntry(s *state.Session) {
+func (t *engine) evictOldestEntry(s *state.Session) {
 	oldest := t.state.Store.Dedup.At(s.Dedup.First)
 	t.state.Store.Touch(s.Header())
 	s.Floor = max(s.Floor, oldest.Request)

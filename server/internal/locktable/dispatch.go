@@ -7,7 +7,7 @@ import (
 
 // keepAlive renews the session and lease that a command refers to, or begins a term. Apply calls it for the
 // whole batch before any deadline expires (HF-2.8).
-func (t *Table) keepAlive(command lockcmd.Command) {
+func (t *engine) keepAlive(command lockcmd.Command) {
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands have no session
 	case *lockcmd.Acquire:
 		if c.Session != 0 {
@@ -44,7 +44,7 @@ func (t *Table) keepAlive(command lockcmd.Command) {
 }
 
 // dispatch executes a command and fills in t.result.
-func (t *Table) dispatch(command lockcmd.Command) {
+func (t *engine) dispatch(command lockcmd.Command) {
 	switch c := command.(type) {
 	case *lockcmd.Bootstrap:
 		t.bootstrap(c)

@@ -10,7 +10,7 @@ import (
 // advanceTime advances cluster time and fires the timers that are due. The batch's renewals are
 // applied first, so they win over an expiry in the same batch (HF-2.8). Timers that exceed the batch's
 // steps fire in the next one, which is safe because an expiry may be late (HF-2.7).
-func (t *Table) advanceTime(stamp lockcmd.Millis, commands []lockcmd.Command) {
+func (t *engine) advanceTime(stamp lockcmd.Millis, commands []lockcmd.Command) {
 	t.state.Globals.Time = max(t.state.Globals.Time, stamp)
 	t.allowed.expiryStart = t.state.Meter.Steps // for the review that lockcmd.BeginTerm may start
 	for _, c := range commands {
@@ -27,7 +27,7 @@ func (t *Table) advanceTime(stamp lockcmd.Millis, commands []lockcmd.Command) {
 }
 
 // fireTimer applies one expiry and schedules its cleanup in the backlog.
-func (t *Table) fireTimer(d *state.Timer) {
+func (t *engine) fireTimer(d *state.Timer) {
 	//exhaustive:enforce
 	switch d.Kind {
 	case state.SessionTimer:
@@ -66,19 +66,19 @@ func (t *Table) fireTimer(d *state.Timer) {
 }
 
 // scheduleEnd marks a grant as ending and schedules its removal in the backlog.
-func (t *Table) scheduleEnd(g *state.Grant, reason lockcmd.EndReason, detail string) {
+func (t *engine) scheduleEnd(g *state.Grant, reason lockcmd.EndReason, detail string) {
 	t.setEnding(g, reason, detail)
 	t.state.EnqueueBacklog(g.Session().NS, &state.BacklogItem{Kind: state.ItemEndGrant, Grant: g.ID})
 }
 
-func (t *Table) extendIfAlive(id lockcmd.SessionID, principal string) {
+func (t *engine) extendIfAlive(id lockcmd.SessionID, principal string) {
 	if s := t.state.Session(id); s != nil && s.Alive() && s.Principal == principal {
 		t.extendSession(s)
 	}
 }
 
 // extendCaller renews the caller's session if it is in the expected namespace.
-func (t *Table) extendCaller(c *lockcmd.Caller, namespace string) {
+func (t *engine) extendCaller(c *lockcmd.Caller, namespace string) {
 	if t.state.Session(c.Session).InNamespace(namespace) {
 		t.extendIfAlive(c.Session, c.Principal)
 	}
@@ -86,7 +86,7 @@ func (t *Table) extendCaller(c *lockcmd.Caller, namespace string) {
 
 // renewBeforeExpiry extends a lease before the batch's timers fire, provided that the Renew is
 // authorized and is not a retry.
-func (t *Table) renewBeforeExpiry(c *lockcmd.Renew) {
+func (t *engine) renewBeforeExpiry(c *lockcmd.Renew) {
 	s := t.state.Session(c.Session)
 	if !s.InNamespace(c.Namespace) || !s.Alive() || s.Principal != c.Principal {
 		return
@@ -106,9 +106,7 @@ func (t *Table) renewBeforeExpiry(c *lockcmd.Renew) {
 	}
 }
 
-// NextDeadline returns the earliest cluster time at which something may expire. ok is false if
-// nothing depends on time advancing.
-func (t *Table) NextDeadline() (at lockcmd.Millis, ok bool) {
+func (t *engine) NextDeadline() (at lockcmd.Millis, ok bool) {
 	switch {
 	case t.state.InGrace() && (len(t.state.Deadlines) == 0 || t.state.Globals.GraceEnd < t.state.Deadlines[0].At):
 		return t.state.Globals.GraceEnd, true
@@ -123,7 +121,7 @@ func (t *Table) NextDeadline() (at lockcmd.Millis, ok bool) {
 
 // refreshFirstTimer reschedules renewed sessions at the top of the timer heap, which keeps
 // NextDeadline accurate.
-func (t *Table) refreshFirstTimer() {
+func (t *engine) refreshFirstTimer() {
 	for len(t.state.Deadlines) > 0 && t.state.Deadlines[0].Kind == state.SessionTimer {
 		d := t.state.Deadlines[0].Timer
 		s := t.state.Sessions[lockcmd.SessionID(d.ID.Entry)]

@@ -10,8 +10,10 @@ const (
 )
 
 var (
-	AddDedupEntry    = (*Table).addDedupEntry
+	AddDedupEntry    = (*engine).addDedupEntry
 	DecodeTombstones = decodeTombstones
-	LiveSessionsIn   = (*Table).liveSessionsIn
-	ReportDeadlock   = (*Table).reportDeadlock
+	LiveSessionsIn   = (*engine).liveSessionsIn
+	ReportDeadlock   = (*engine).reportDeadlock
 )
+
+func EngineOf(t Table) *engine { return t.(*engine) }

@@ -13,7 +13,7 @@ import (
 // Freezes (HF-28.7). admit/suspension.go describes how they hold a request back.
 
 // freeze freezes a prefix, or replaces the reason of its freeze.
-func (t *Table) freeze(c *lockcmd.Freeze) {
+func (t *engine) freeze(c *lockcmd.Freeze) {
 	if !t.require(admit.Access(t.state.AccessOf(c.Sender()).Allows(policy.Revoke, c.Namespace, c.Prefix))) {
 		return
 	}
@@ -32,7 +32,7 @@ func (t *Table) freeze(c *lockcmd.Freeze) {
 }
 
 // thaw ends a freeze (HF-28.8).
-func (t *Table) thaw(c *lockcmd.Thaw) {
+func (t *engine) thaw(c *lockcmd.Thaw) {
 	if !t.require(admit.Access(t.state.AccessOf(c.Sender()).Allows(policy.Revoke, c.Namespace, c.Prefix))) {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 
 // newFreezeTable returns a table in which teams a, b and c may freeze their prefix in any namespace, owner all of
 // the default namespace, and sre everything.
-func newFreezeTable(t *testing.T, version uint32) *locktable.Table {
+func newFreezeTable(t *testing.T, version uint32) locktable.Table {
 	role := func(name, namespace, prefix string) policy.Role {
 		return policy.Role{Name: name, Subjects: []string{"token:" + name, "token:" + name + "2"},
 			Rules: []policy.Rule{{Actions: []string{"revoke"}, Namespace: namespace, Prefix: prefix}}}
@@ -30,12 +30,12 @@ func newFreezeTable(t *testing.T, version uint32) *locktable.Table {
 	return table
 }
 
-func applyLatest(t *locktable.Table, c lockcmd.Command) lockcmd.Result {
+func applyLatest(t locktable.Table, c lockcmd.Command) lockcmd.Result {
 	return t.Apply(lockcmd.Batch{Index: t.Index() + 1, Version: lockcmd.MaxSemanticsVersion, Commands: []lockcmd.Command{c}}).Results[0]
 }
 
 // freezeUntilRefused returns the number of freezes that a principal can add to a namespace.
-func freezeUntilRefused(t *testing.T, table *locktable.Table, principal, namespace, root string) (n int) {
+func freezeUntilRefused(t *testing.T, table locktable.Table, principal, namespace, root string) (n int) {
 	for ; ; n++ {
 		r := applyLatest(table, &lockcmd.Freeze{Principal: "token:" + principal, Namespace: namespace, Prefix: fmt.Sprint(root, "/", principal, "-", n)})
 		if r.Outcome == lockcmd.Rejected {
@@ -84,9 +84,9 @@ func TestDeadlocksDisplaceTheReportsOfTheirOwnNamespace(t *testing.T) {
 	for name, cycle := range map[string][]lockcmd.CycleStep{"count": make([]lockcmd.CycleStep, 2), "size": make([]lockcmd.CycleStep, lockcmd.MaxCycleSteps)} {
 		for version, want := range map[uint32]int{lockcmd.Version2: 0, lockcmd.Version3: 1} {
 			table := newFreezeTable(t, version)
-			locktable.ReportDeadlock(table, &state.Namespace{Name: "quiet"}, cycle, lockcmd.Index{})
+			locktable.ReportDeadlock(locktable.EngineOf(table), &state.Namespace{Name: "quiet"}, cycle, lockcmd.Index{})
 			for range locktable.MaxDeadlockReports {
-				locktable.ReportDeadlock(table, &state.Namespace{Name: "noisy"}, cycle, lockcmd.Index{})
+				locktable.ReportDeadlock(locktable.EngineOf(table), &state.Namespace{Name: "noisy"}, cycle, lockcmd.Index{})
 			}
 			if got := len(view.Deadlocks(table, "quiet", 10)); got != want || locktable.StateOf(table).Reports.Len() > locktable.MaxDeadlockReports || locktable.StateOf(table).ReportBytes > locktable.MaxReportBytes {
 				t.Errorf("%s, version %d: kept %d of %d reports, want %d", name, version, got, locktable.StateOf(table).Reports.Len(), want)

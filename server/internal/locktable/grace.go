@@ -10,7 +10,7 @@ import (
 // forgotten reach their own deadlines.
 
 // startGrace starts a grace period of the leader's length, unless the current one lasts at least as long.
-func (t *Table) startGrace(cause lockcmd.GraceCause) {
+func (t *engine) startGrace(cause lockcmd.GraceCause) {
 	g := &t.state.Globals
 	if g.Term.GracePeriod > t.state.GraceRemaining() {
 		g.GraceEnd, g.GraceCause = g.Time+g.Term.GracePeriod, cause
@@ -19,7 +19,7 @@ func (t *Table) startGrace(cause lockcmd.GraceCause) {
 }
 
 // endGraceIfDue ends the grace period and schedules the grants that it has delayed.
-func (t *Table) endGraceIfDue() {
+func (t *engine) endGraceIfDue() {
 	if t.state.InGrace() && t.state.GraceRemaining() == 0 {
 		t.state.Globals.GraceEnd, t.state.Globals.GraceCause = 0, lockcmd.NoGrace
 		t.reviewAllWaiters()
@@ -27,7 +27,7 @@ func (t *Table) endGraceIfDue() {
 }
 
 // reviewAllWaiters suspends or resumes the waiters of every namespace, and leaves grants to the backlog.
-func (t *Table) reviewAllWaiters() {
+func (t *engine) reviewAllWaiters() {
 	for _, ns := range t.state.NamespacesByName() {
 		switch {
 		case t.state.IsV0():
@@ -44,7 +44,7 @@ func (t *Table) reviewAllWaiters() {
 }
 
 // endGrace ends the grace period on behalf of an administrator. The result's TTL is the time that was left.
-func (t *Table) endGrace(c *lockcmd.EndGrace) {
+func (t *engine) endGrace(c *lockcmd.EndGrace) {
 	if !t.require(admit.Admin(t.state, c)) {
 		return
 	}
@@ -59,8 +59,6 @@ func (t *Table) endGrace(c *lockcmd.EndGrace) {
 	}
 }
 
-// GraceRemaining returns the cluster time until grants resume, or 0.
-func (t *Table) GraceRemaining() lockcmd.Millis { return t.state.GraceRemaining() }
+func (t *engine) GraceRemaining() lockcmd.Millis { return t.state.GraceRemaining() }
 
-// GraceCause returns the reason for the current grace period.
-func (t *Table) GraceCause() lockcmd.GraceCause { return t.state.GraceCause() }
+func (t *engine) GraceCause() lockcmd.GraceCause { return t.state.GraceCause() }

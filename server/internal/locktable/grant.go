@@ -11,7 +11,7 @@ import (
 
 // newGrant creates a grant with the next fencing token (HF-5.1). The caller has checked the grant
 // rule.
-func (t *Table) newGrant(spec *admit.GrantSpec) *state.Grant {
+func (t *engine) newGrant(spec *admit.GrantSpec) *state.Grant {
 	g := t.state.Store.NewGrant()
 	g.ID, g.Depth, g.GrantedAt = lockcmd.GrantID(t.state.NextToken()), 1, t.state.Globals.Time
 	g.Owner, g.GrantExtras = spec.Owner, &state.NoExtras
@@ -39,7 +39,7 @@ func (t *Table) newGrant(spec *admit.GrantSpec) *state.Grant {
 }
 
 // renewLease extends a lease by the given duration, or by its own if that is 0.
-func (t *Table) renewLease(g *state.Grant, lease lockcmd.Millis) {
+func (t *engine) renewLease(g *state.Grant, lease lockcmd.Millis) {
 	if end := t.state.Globals.Time + cmp.Or(lease, g.Lease); g.Lease > 0 && end > g.LeaseEnd {
 		t.state.Store.Touch(g.Header())
 		g.LeaseEnd = end
@@ -48,7 +48,7 @@ func (t *Table) renewLease(g *state.Grant, lease lockcmd.Millis) {
 }
 
 // noteRenewal records the current entry as the only one that shortenLease may refer to.
-func (t *Table) noteRenewal(g *state.Grant) {
+func (t *engine) noteRenewal(g *state.Grant) {
 	if g.Lease > 0 && t.state.BatchVersion >= lockcmd.Version3 {
 		t.state.Store.Touch(g.Header())
 		g.RenewedIn = t.state.At.Entry
@@ -57,7 +57,7 @@ func (t *Table) noteRenewal(g *state.Grant) {
 
 // shortenLease lets a lease end after its duration, unless it has been renewed since the given entry (HF-28.3).
 // Comparing deadlines would not do: a later renewal may leave the deadline alone, or restore it.
-func (t *Table) shortenLease(g *state.Grant, after uint64) {
+func (t *engine) shortenLease(g *state.Grant, after uint64) {
 	if end := t.state.Globals.Time + g.Lease; g.RenewedIn == after && end < g.LeaseEnd {
 		t.state.Store.Touch(g.Header())
 		g.LeaseEnd = end
@@ -66,7 +66,7 @@ func (t *Table) shortenLease(g *state.Grant, after uint64) {
 }
 
 // setEnding marks a grant as ending and aborts its waiting conversion (HF-2.3a). See IsEnding.
-func (t *Table) setEnding(g *state.Grant, reason lockcmd.EndReason, detail string) {
+func (t *engine) setEnding(g *state.Grant, reason lockcmd.EndReason, detail string) {
 	t.state.Store.Touch(g.Header())
 	t.state.UnindexGrant(g)
 	g.Ending = reason
@@ -83,12 +83,12 @@ func (t *Table) setEnding(g *state.Grant, reason lockcmd.EndReason, detail strin
 
 // endGrant removes a grant from its locks and leaves a tombstone if a lock delay or minimum hold
 // applies. It may free g, so the caller must not use g afterwards.
-func (t *Table) endGrant(g *state.Grant, reason lockcmd.EndReason, detail string) {
+func (t *engine) endGrant(g *state.Grant, reason lockcmd.EndReason, detail string) {
 	t.endGrantWithInfo(g, t.grantInfo(g), reason, detail)
 }
 
 // endGrantWithInfo is endGrant for callers that already have the lockcmd.GrantInfo.
-func (t *Table) endGrantWithInfo(g *state.Grant, info lockcmd.GrantInfo, reason lockcmd.EndReason, detail string) {
+func (t *engine) endGrantWithInfo(g *state.Grant, info lockcmd.GrantInfo, reason lockcmd.EndReason, detail string) {
 	if r := g.PendingConvert; r != nil {
 		if r.IsQueued() {
 			t.abortWait(r, lockcmd.Cancelled, reason, detail)
@@ -133,13 +133,13 @@ func (t *Table) endGrantWithInfo(g *state.Grant, info lockcmd.GrantInfo, reason 
 
 // grantInfo describes a grant for a result or event. It writes to the table, so views must use
 // Grant.Info instead.
-func (t *Table) grantInfo(g *state.Grant) lockcmd.GrantInfo {
+func (t *engine) grantInfo(g *state.Grant) lockcmd.GrantInfo {
 	return g.Info(t.allocClaims(g.NamedClaims))
 }
 
 // allocClaims calls the given function to append claims to a shared buffer, the arena, and returns
 // the appended claims. Arena memory is never reused, so consumers may retain the slice.
-func (t *Table) allocClaims(claims func(buf []lockcmd.Claim) []lockcmd.Claim) []lockcmd.Claim {
+func (t *engine) allocClaims(claims func(buf []lockcmd.Claim) []lockcmd.Claim) []lockcmd.Claim {
 	if cap(t.claimArena)-len(t.claimArena) < claimArenaSize/4 {
 		t.claimArena = make([]lockcmd.Claim, 0, claimArenaSize)
 	}
@@ -151,7 +151,7 @@ func (t *Table) allocClaims(claims func(buf []lockcmd.Claim) []lockcmd.Claim) []
 const claimArenaSize = 256 // in claims; a grant has at most 64 named claims
 
 // nest records the parents of a new grant. It inherits the token of an entered one that covers the claims.
-func (t *Table) nest(g *state.Grant, n state.Nesting, claims []lockcmd.Claim) {
+func (t *engine) nest(g *state.Grant, n state.Nesting, claims []lockcmd.Claim) {
 	g.MutableExtras().Nesting = n
 	for parent := range t.state.LiveGrants(n.Entered) {
 		if parent.Covers(claims) {
@@ -163,7 +163,7 @@ func (t *Table) nest(g *state.Grant, n state.Nesting, claims []lockcmd.Claim) {
 
 // addTombstone blocks the claims of a grant that has ended, for its lock delay or the rest of its
 // minimum hold (HF-4.11, HF-28.1).
-func (t *Table) addTombstone(g *state.Grant, delay lockcmd.Millis) {
+func (t *engine) addTombstone(g *state.Grant, delay lockcmd.Millis) {
 	s := g.Session()
 	ts := &state.Tombstone{Grant: g.ID, Namespace: s.Namespace, Principal: s.Principal, Deadline: t.state.Globals.Time + delay}
 	ts.MinHold = g.Ended != lockcmd.RevokedByOperator && delay == g.MinHoldLeft()
@@ -180,7 +180,7 @@ func (t *Table) addTombstone(g *state.Grant, delay lockcmd.Millis) {
 }
 
 // clearTombstone removes a tombstone on behalf of an operator (HF-28.4).
-func (t *Table) clearTombstone(c *lockcmd.ClearTombstone) {
+func (t *engine) clearTombstone(c *lockcmd.ClearTombstone) {
 	ts, allowed := admit.TombstoneToClear(t.state, c, t.state.AccessOf(c.Sender()))
 	switch {
 	case !t.require(admit.Access(allowed)):
@@ -205,7 +205,7 @@ func (t *Table) clearTombstone(c *lockcmd.ClearTombstone) {
 //	revoked after 1 s     blocked until 11 s
 
 // wakeForMinHolds wakes the children of a grant that was upgraded, which may now pass a minimum hold.
-func (t *Table) wakeForMinHolds(g *state.Grant) {
+func (t *engine) wakeForMinHolds(g *state.Grant) {
 	if len(t.state.Tombstones) == 0 {
 		return
 	}
@@ -214,7 +214,7 @@ func (t *Table) wakeForMinHolds(g *state.Grant) {
 }
 
 // changeMetadata replaces the metadata of a grant, and reports a difference to watchers (HF-5.7).
-func (t *Table) changeMetadata(g *state.Grant, c *lockcmd.Renew) {
+func (t *engine) changeMetadata(g *state.Grant, c *lockcmd.Renew) {
 	if !c.SetMetadata || c.Metadata == g.Metadata {
 		return
 	}
@@ -226,7 +226,7 @@ func (t *Table) changeMetadata(g *state.Grant, c *lockcmd.Renew) {
 }
 
 // changeDurations applies the options of a renewal (HF-28.3).
-func (t *Table) changeDurations(g *state.Grant, c *lockcmd.Renew) {
+func (t *engine) changeDurations(g *state.Grant, c *lockcmd.Renew) {
 	if c.Lease > 0 && g.Lease > 0 {
 		t.state.Store.Touch(g.Header())
 		g.Lease = c.Lease

@@ -33,36 +33,32 @@ const maxDrainNotices = 10_000
 
 var drainNotice = &lockcmd.ReleaseNotice{ByOperator: true, ForMove: true}
 
-// Placement is short for AdmissionState().Placement.
-func (t *Table) Placement(namespace string) lockcmd.Placement {
+func (t *engine) Placement(namespace string) lockcmd.Placement {
 	return t.state.Admission.Placement(namespace)
 }
 
-// Placements returns the placements that have been set, sorted by namespace.
-func (t *Table) Placements() (all []lockcmd.Placement) {
+func (t *engine) Placements() (all []lockcmd.Placement) {
 	for _, namespace := range slices.Sorted(maps.Keys(t.state.Placements)) {
 		all = append(all, t.Placement(namespace))
 	}
 	return all
 }
 
-// DrainingPlacements returns the placements that are Draining or Revoking, sorted by namespace.
-func (t *Table) DrainingPlacements() (all []lockcmd.Placement) {
+func (t *engine) DrainingPlacements() (all []lockcmd.Placement) {
 	for _, namespace := range slices.Sorted(maps.Keys(t.state.Draining)) {
 		all = append(all, t.Placement(namespace))
 	}
 	return all
 }
 
-// Remaining counts the grants of a namespace, including ending ones, and its tombstones.
-func (t *Table) Remaining(namespace string) (grants, tombstones int) {
+func (t *engine) Remaining(namespace string) (grants, tombstones int) {
 	if ns := t.state.Namespaces[namespace]; ns != nil {
 		return ns.Grants, ns.Tombstones.Len()
 	}
 	return 0, 0
 }
 
-func (t *Table) setPlacement(c *lockcmd.SetPlacement) {
+func (t *engine) setPlacement(c *lockcmd.SetPlacement) {
 	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}
@@ -119,7 +115,7 @@ func (t *Table) setPlacement(c *lockcmd.SetPlacement) {
 }
 
 // checkPlacement returns the reason to refuse a placement, or else the settings to import, if any.
-func (t *Table) checkPlacement(p lockcmd.Placement, settings []byte) (imported *importPlan, err error) {
+func (t *engine) checkPlacement(p lockcmd.Placement, settings []byte) (imported *importPlan, err error) {
 	switch {
 	case len(settings) > 0 && p.State >= lockcmd.Sealed:
 		err = errors.New("a namespace that is not served cannot import settings")
@@ -134,7 +130,7 @@ func (t *Table) checkPlacement(p lockcmd.Placement, settings []byte) (imported *
 }
 
 // checkDrained fails if a client may trust a lock that an export would not protect (HF-30.6).
-func (t *Table) checkDrained(namespace string) error {
+func (t *engine) checkDrained(namespace string) error {
 	if ns := t.state.Namespaces[namespace]; ns != nil && ns.Grants > 0 {
 		return fmt.Errorf("grants remain: %d", ns.Grants)
 	}
@@ -145,7 +141,7 @@ func (t *Table) checkDrained(namespace string) error {
 	return err
 }
 
-func (t *Table) storePlacement(next, previous lockcmd.Placement) {
+func (t *engine) storePlacement(next, previous lockcmd.Placement) {
 	p := &state.StoredPlacement{Placement: next, ArrivedAt: t.state.Admission.ArrivedAt(next.Namespace)}
 	if previous.State >= lockcmd.Sealed && next.State < lockcmd.Sealed {
 		p.ArrivedAt = t.state.At.Entry
@@ -153,7 +149,7 @@ func (t *Table) storePlacement(next, previous lockcmd.Placement) {
 	t.replacePlacement(p)
 }
 
-func (t *Table) replacePlacement(p *state.StoredPlacement) {
+func (t *engine) replacePlacement(p *state.StoredPlacement) {
 	if old := t.state.Placements[p.Namespace]; old != nil {
 		t.state.Store.Drop(old)
 	}
@@ -163,7 +159,7 @@ func (t *Table) replacePlacement(p *state.StoredPlacement) {
 }
 
 // requestReleases asks the holders of the oldest grants to release them, unless an operator already has.
-func (t *Table) requestReleases(namespace string, notice *lockcmd.ReleaseNotice) {
+func (t *engine) requestReleases(namespace string, notice *lockcmd.ReleaseNotice) {
 	var grants []*state.Grant
 	for _, s := range t.liveSessionsIn(namespace) {
 		for g := range s.EachGrant() {
@@ -180,7 +176,7 @@ func (t *Table) requestReleases(namespace string, notice *lockcmd.ReleaseNotice)
 
 // evictSessions ends sessions because of a move. A holder that is cut off trusts its lock until its first
 // deadline, so the time until then is added to the lock delay (HF-30.5).
-func (t *Table) evictSessions(namespace string, onlyHolders bool) {
+func (t *engine) evictSessions(namespace string, onlyHolders bool) {
 	for _, s := range t.liveSessionsIn(namespace) {
 		if onlyHolders && s.Grants.Len == 0 {
 			continue
@@ -197,7 +193,7 @@ func (t *Table) evictSessions(namespace string, onlyHolders bool) {
 }
 
 // liveSessionsIn returns the live sessions of a namespace in ID order.
-func (t *Table) liveSessionsIn(namespace string) (sessions []*state.Session) {
+func (t *engine) liveSessionsIn(namespace string) (sessions []*state.Session) {
 	ns := t.state.Namespaces[namespace]
 	if ns == nil {
 		return nil

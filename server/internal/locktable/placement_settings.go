@@ -41,8 +41,7 @@ type importPlan struct {
 	freezes []*state.FrozenPrefix
 }
 
-// ExportSettings encodes the policy entries and freezes of a namespace. The result is never empty.
-func (t *Table) ExportSettings(namespace string) []byte {
+func (t *engine) ExportSettings(namespace string) []byte {
 	e, entries := &encoding.Encoder{}, t.state.Admission.Policy.Extract(namespace)
 	e.Uint(exportFormat(entries.Resizes()))
 	e.Text(namespace)
@@ -78,13 +77,12 @@ func ReplaceExportedPolicy(settings []byte, entries policy.Document) ([]byte, er
 	return e.Encoder, nil
 }
 
-// CheckImport returns the reason why a lockcmd.SetPlacement with these settings would be refused now, or nil.
-func (t *Table) CheckImport(namespace string, settings []byte) error {
+func (t *engine) CheckImport(namespace string, settings []byte) error {
 	_, err := t.planImport(t.state.Globals.Version, namespace, settings)
 	return err
 }
 
-func (t *Table) planImport(version uint32, namespace string, settings []byte) (*importPlan, error) {
+func (t *engine) planImport(version uint32, namespace string, settings []byte) (*importPlan, error) {
 	d, now := encoding.NewDecoder(string(settings)), t.state.Globals.Time
 	format := d.Uint()
 	if !isImportable(format, format == exportFormat2, version) {
@@ -127,7 +125,7 @@ func (p *importPlan) isWellFormed() bool {
 }
 
 // policyWithout returns the policy that remains when a namespace has left.
-func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
+func (t *engine) policyWithout(namespace string) (*policy.Policy, error) {
 	rest, err := policy.Compile(t.state.Admission.Policy.Document().Without(namespace))
 	if err != nil {
 		return nil, fmt.Errorf("the policy would be invalid without the namespace: %w", err)
@@ -137,7 +135,7 @@ func (t *Table) policyWithout(namespace string) (*policy.Policy, error) {
 
 // replaceSettings installs a policy, and replaces the freezes of a namespace. The caller must then call
 // reviewAndServe.
-func (t *Table) replaceSettings(namespace string, p *policy.Policy, freezes []*state.FrozenPrefix) {
+func (t *engine) replaceSettings(namespace string, p *policy.Policy, freezes []*state.FrozenPrefix) {
 	for _, f := range t.state.Freezes[namespace] {
 		t.state.FreezeCount--
 		t.state.Store.Drop(f)

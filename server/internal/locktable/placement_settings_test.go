@@ -231,7 +231,7 @@ func TestRevocationIsRefusedIfTombstonesWouldNotFit(t *testing.T) {
 		t.Errorf("got %v, want the limit", err)
 	}
 	tabletest.MustHold(east.Table, t, fitting+1)
-	for _, s := range locktable.LiveSessionsIn(east.Table, lockcmd.DefaultNamespace) {
+	for _, s := range locktable.LiveSessionsIn(locktable.EngineOf(east.Table), lockcmd.DefaultNamespace) {
 		east.MustApply(t, &lockcmd.CloseSession{Session: s.ID}, lockcmd.Done)
 	}
 	finishBacklogs(east)

@@ -45,7 +45,7 @@ func exportSize(ts *state.Tombstone) int {
 }
 
 // tombstonesToExport yields the tombstones of a namespace that still block something, in ID order.
-func (t *Table) tombstonesToExport(namespace string, after lockcmd.GrantID) iter.Seq[*state.Tombstone] {
+func (t *engine) tombstonesToExport(namespace string, after lockcmd.GrantID) iter.Seq[*state.Tombstone] {
 	return func(yield func(*state.Tombstone) bool) {
 		if ns := t.state.Namespaces[namespace]; ns != nil {
 			ns.Tombstones.Ascend(after+1, func(_ lockcmd.GrantID, ts *state.Tombstone) bool {
@@ -57,7 +57,7 @@ func (t *Table) tombstonesToExport(namespace string, after lockcmd.GrantID) iter
 
 // tombstonesAfterRevocation yields the tombstones that a revocation of all grants would leave. The caller must
 // not retain them.
-func (t *Table) tombstonesAfterRevocation(namespace string) iter.Seq[*state.Tombstone] {
+func (t *engine) tombstonesAfterRevocation(namespace string) iter.Seq[*state.Tombstone] {
 	return func(yield func(*state.Tombstone) bool) {
 		ns, ts := t.state.Namespaces[namespace], &state.Tombstone{}
 		if ns == nil {
@@ -77,9 +77,7 @@ func (t *Table) tombstonesAfterRevocation(namespace string) iter.Seq[*state.Tomb
 	}
 }
 
-// CheckExport fails if the tombstones of a namespace are too large for a move. With revoke, each grant counts
-// as a tombstone. It returns the memory that they need in the target, in counted bytes (HF-16.2).
-func (t *Table) CheckExport(namespace string, revoke bool) (memory int64, err error) {
+func (t *engine) CheckExport(namespace string, revoke bool) (memory int64, err error) {
 	count, size := 0, 0
 	add := func(ts *state.Tombstone) bool {
 		count, size, memory = count+1, size+exportSize(ts), memory+ts.Bytes()
@@ -95,8 +93,7 @@ func (t *Table) CheckExport(namespace string, revoke bool) (memory int64, err er
 	return memory, nil
 }
 
-// CheckRoom fails unless the cluster has memory for so many more counted bytes (HF-16.11).
-func (t *Table) CheckRoom(memory int64) error {
+func (t *engine) CheckRoom(memory int64) error {
 	switch capacity := int64(t.state.Globals.Capacity.Bytes); {
 	case t.state.Globals.MemoryFull:
 		return errors.New("its memory is full")
@@ -113,9 +110,7 @@ type TombstonePage struct {
 	Longest lockcmd.Millis  // longest remaining time
 }
 
-// ExportTombstones encodes the tombstones with IDs above after, until they reach pageBytes, which must not
-// exceed ExportPageBytes. Successive pages are certain to have all tombstones only if the namespace is Sealed.
-func (t *Table) ExportTombstones(namespace string, after lockcmd.GrantID, pageBytes int) (page TombstonePage) {
+func (t *engine) ExportTombstones(namespace string, after lockcmd.GrantID, pageBytes int) (page TombstonePage) {
 	var tombstones []*state.Tombstone
 	for ts := range t.tombstonesToExport(namespace, after) {
 		tombstones, page.Last, page.Longest = append(tombstones, ts), ts.Grant, max(page.Longest, ts.Deadline-t.state.Globals.Time)
@@ -199,22 +194,21 @@ func decodeTombstones(version uint32, namespace string, page []byte) ([]*state.T
 
 // importGeneration returns the generation for which a namespace is importing tombstones, or 0. Commands for earlier
 // generations have no effect, because they would serve it with only some of the pages, or discard those.
-func (t *Table) importGeneration(namespace string) uint64 {
+func (t *engine) importGeneration(namespace string) uint64 {
 	if p := t.state.Placements[namespace]; p != nil {
 		return p.ImportGeneration
 	}
 	return 0
 }
 
-// ImportedPages returns the Index that the next lockcmd.ImportTombstones for a generation must have.
-func (t *Table) ImportedPages(namespace string, generation uint64) uint32 {
+func (t *engine) ImportedPages(namespace string, generation uint64) uint32 {
 	if p := t.state.Placements[namespace]; p != nil && p.ImportGeneration == generation {
 		return p.ImportedPages
 	}
 	return 0
 }
 
-func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
+func (t *engine) importTombstones(c *lockcmd.ImportTombstones) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
@@ -251,7 +245,7 @@ func (t *Table) importTombstones(c *lockcmd.ImportTombstones) {
 	}
 }
 
-func (t *Table) addImportedTombstone(ts *state.Tombstone) {
+func (t *engine) addImportedTombstone(ts *state.Tombstone) {
 	ns := t.state.EnsureNamespace(ts.Namespace)
 	for i, c := range ts.Claims {
 		if size := t.state.Admission.Policy.Resize(ts.Namespace, c.Name); size != 0 && c.TakesPermits() {
@@ -269,7 +263,7 @@ func (t *Table) addImportedTombstone(ts *state.Tombstone) {
 }
 
 // dropTombstonesLater removes the present tombstones of a namespace through the backlog.
-func (t *Table) dropTombstonesLater(namespace string) {
+func (t *engine) dropTombstonesLater(namespace string) {
 	if ns := t.state.Namespaces[namespace]; ns != nil {
 		if last, _, ok := ns.Tombstones.Max(); ok {
 			t.state.EnqueueBacklog(ns, &state.BacklogItem{Kind: state.ItemDropTombstones, Grant: last})
@@ -278,7 +272,7 @@ func (t *Table) dropTombstonesLater(namespace string) {
 }
 
 // nextTombstoneToDrop returns the next target of an state.ItemDropTombstones, or nil.
-func (t *Table) nextTombstoneToDrop(item *state.BacklogItem) *state.Tombstone {
+func (t *engine) nextTombstoneToDrop(item *state.BacklogItem) *state.Tombstone {
 	if ns := t.state.Namespaces[item.Namespace]; ns != nil {
 		if first, ts, ok := ns.Tombstones.Min(); ok && first <= item.Grant {
 			return ts

@@ -20,7 +20,7 @@ import (
 //	waiter for c, session TTL 5 m, max hold 2 m     c is blocked for 2 m
 
 // recoverCluster starts a new epoch and ends all sessions (HF-23.1).
-func (t *Table) recoverCluster(c *lockcmd.Recover) {
+func (t *engine) recoverCluster(c *lockcmd.Recover) {
 	if c.Epoch < t.MinNextEpoch() || c.Epoch > lockcmd.MaxEpoch {
 		t.reject(lockcmd.InvalidEpoch)
 		return
@@ -49,7 +49,7 @@ func (t *Table) recoverCluster(c *lockcmd.Recover) {
 
 // blockNamesOf keeps the names that a session holds or awaits blocked for as long as its client may
 // trust them (HF-23.2). A grant gets a longer lock delay, and leaves its tombstone when it is removed.
-func (t *Table) blockNamesOf(s *state.Session) {
+func (t *engine) blockNamesOf(s *state.Session) {
 	ttl := t.trustedFor(s)
 	for g := range s.EachGrant() {
 		if delay := recoveryDelay(&g.GrantExtras.GrantOptions, ttl); !g.IsEnding() && delay > t.state.GraceRemaining() {
@@ -65,7 +65,7 @@ func (t *Table) blockNamesOf(s *state.Session) {
 }
 
 // blockAwaitedNames leaves a tombstone for the grant that a waiter may have received.
-func (t *Table) blockAwaitedNames(r *state.Request, ttl lockcmd.Millis) {
+func (t *engine) blockAwaitedNames(r *state.Request, ttl lockcmd.Millis) {
 	delay := max(recoveryDelay(&r.GrantOptions, ttl), r.MinHold)
 	if r.Grant != nil {
 		delay = r.Grant.LockDelay // already extended if it outlasts the grace period
@@ -89,7 +89,7 @@ func (t *Table) blockAwaitedNames(r *state.Request, ttl lockcmd.Millis) {
 
 // trustedFor returns how long a client that has just renewed its session trusts it. An implicit session
 // that holds a grant while it waits can have a deadline beyond its TTL (HF-4.12).
-func (t *Table) trustedFor(s *state.Session) lockcmd.Millis {
+func (t *engine) trustedFor(s *state.Session) lockcmd.Millis {
 	if s.Grants.Len == 0 {
 		return s.TTL
 	}
@@ -106,8 +106,7 @@ func recoveryDelay(o *lockcmd.GrantOptions, ttl lockcmd.Millis) lockcmd.Millis {
 	return ttl + o.LockDelay
 }
 
-// LongestTTL returns the longest TTL of a live session.
-func (t *Table) LongestTTL() (ttl lockcmd.Millis) {
+func (t *engine) LongestTTL() (ttl lockcmd.Millis) {
 	for _, s := range t.state.Sessions {
 		if s.Alive() {
 			ttl = max(ttl, s.TTL)
@@ -116,9 +115,7 @@ func (t *Table) LongestTTL() (ttl lockcmd.Millis) {
 	return ttl
 }
 
-// BlockedAfterGrace counts the tombstones that outlast the grace period, and returns the time until the
-// last of them expires.
-func (t *Table) BlockedAfterGrace() (count int, longest lockcmd.Millis) {
+func (t *engine) BlockedAfterGrace() (count int, longest lockcmd.Millis) {
 	for _, ts := range t.state.Tombstones {
 		if remaining := ts.Deadline - t.state.Globals.Time; remaining > t.state.GraceRemaining() {
 			count, longest = count+1, max(longest, remaining)
@@ -127,11 +124,8 @@ func (t *Table) BlockedAfterGrace() (count int, longest lockcmd.Millis) {
 	return count, longest
 }
 
-// Interrupted returns the position in its batch of the command during which Apply panicked. ok is false if
-// there was no panic, or if it occurred before the first command or after the last.
-func (t *Table) Interrupted() (offset uint32, ok bool) { return t.state.At.Offset, t.result != nil }
+func (t *engine) Interrupted() (offset uint32, ok bool) { return t.state.At.Offset, t.result != nil }
 
-// HasAccessState reports whether a policy or an API token is stored.
-func (t *Table) HasAccessState() bool {
+func (t *engine) HasAccessState() bool {
 	return t.state.Policy != nil || len(t.state.CatalogStore.Tokens) > 0
 }

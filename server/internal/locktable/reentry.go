@@ -9,7 +9,7 @@ import (
 
 // acquireCovered handles an acquire that its owner's grant g already covers. It re-enters g, or
 // returns Held if re-entry is disabled (HF-5.1).
-func (t *Table) acquireCovered(s *state.Session, c *lockcmd.Acquire, g *state.Grant, digest uint64) {
+func (t *engine) acquireCovered(s *state.Session, c *lockcmd.Acquire, g *state.Grant, digest uint64) {
 	if c.NoReentry {
 		held := heldByOwnGrant(g, lockcmd.SortClaims(c.Claims))
 		t.result.Outcome, t.result.Blockers, t.result.BlockersTotal = lockcmd.Held, held.Blockers, held.BlockersTotal
@@ -23,7 +23,7 @@ func (t *Table) acquireCovered(s *state.Session, c *lockcmd.Acquire, g *state.Gr
 
 // reenter increments a grant's depth. It can extend an existing lease but never shortens it
 // (HF-5.1).
-func (t *Table) reenter(g *state.Grant, lease lockcmd.Millis) {
+func (t *engine) reenter(g *state.Grant, lease lockcmd.Millis) {
 	t.state.Store.Touch(g.Header())
 	g.Depth++
 	if g.RenewedIn != 0 { // the new holder relies on the present deadline

@@ -8,7 +8,7 @@ import (
 
 // heldGrant returns a live grant of the session. Otherwise it rejects the command with lockcmd.NotHolder
 // and returns nil (HF-5.3).
-func (t *Table) heldGrant(s *state.Session, id lockcmd.GrantID) *state.Grant {
+func (t *engine) heldGrant(s *state.Session, id lockcmd.GrantID) *state.Grant {
 	g := t.state.Grant(id)
 	if g == nil || g.Session() != s || g.IsEnding() {
 		t.reject(lockcmd.NotHolder)
@@ -22,7 +22,7 @@ func (t *Table) heldGrant(s *state.Session, id lockcmd.GrantID) *state.Grant {
 
 // release decrements a grant's depth. At depth 0 it ends the grant and grants the next waiters
 // (HF-5.3).
-func (t *Table) release(c *lockcmd.Release) {
+func (t *engine) release(c *lockcmd.Release) {
 	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		t.replayFinalRelease(c)
@@ -62,7 +62,7 @@ func (t *Table) release(c *lockcmd.Release) {
 
 // replayFinalRelease handles the retry of a release that ended an implicit session: it gets the first
 // result instead of lockcmd.SessionExpired, which would suggest that the lock had been lost (HF-4.12).
-func (t *Table) replayFinalRelease(c *lockcmd.Release) {
+func (t *engine) replayFinalRelease(c *lockcmd.Release) {
 	s := t.state.Session(c.Session)
 	if t.result.Rejection != lockcmd.SessionExpired || !s.Implicit || c.Request == 0 {
 		return
@@ -73,7 +73,7 @@ func (t *Table) replayFinalRelease(c *lockcmd.Release) {
 }
 
 // renew extends a grant's lease (HF-2.5).
-func (t *Table) renew(c *lockcmd.Renew) {
+func (t *engine) renew(c *lockcmd.Renew) {
 	s := t.authorizeIn(c.Namespace, &c.Caller)
 	if s == nil {
 		return
@@ -102,7 +102,7 @@ func (t *Table) renew(c *lockcmd.Renew) {
 }
 
 // revokeGrant ends a grant on behalf of an operator, regardless of its depth and principal.
-func (t *Table) revokeGrant(c *lockcmd.RevokeGrant) {
+func (t *engine) revokeGrant(c *lockcmd.RevokeGrant) {
 	g := t.grantToRevoke(c, c.Session)
 	if g == nil {
 		return
@@ -117,7 +117,7 @@ func (t *Table) revokeGrant(c *lockcmd.RevokeGrant) {
 
 // grantToRevoke returns the live grant that an operator's command identifies. If there is none, or the
 // sender may not revoke it, it rejects the command and returns nil. A holder of 0 matches any session.
-func (t *Table) grantToRevoke(c lockcmd.Command, holder lockcmd.SessionID) *state.Grant {
+func (t *engine) grantToRevoke(c lockcmd.Command, holder lockcmd.SessionID) *state.Grant {
 	target := c.Subject()
 	g := t.state.Grant(target.Grant)
 	t.result.Session = holder

@@ -21,7 +21,7 @@ import (
 var contentionNotice = &lockcmd.ReleaseNotice{}
 
 // requestRelease records an operator's request. An earlier deadline stays in effect.
-func (t *Table) requestRelease(c *lockcmd.RequestRelease) {
+func (t *engine) requestRelease(c *lockcmd.RequestRelease) {
 	g := t.grantToRevoke(c, c.Session)
 	if g == nil {
 		return
@@ -47,7 +47,7 @@ func (t *Table) requestRelease(c *lockcmd.RequestRelease) {
 	t.setResultSession(g.Session())
 }
 
-func (t *Table) setNotice(g *state.Grant, notice *lockcmd.ReleaseNotice) {
+func (t *engine) setNotice(g *state.Grant, notice *lockcmd.ReleaseNotice) {
 	t.state.UnindexGrant(g)
 	t.state.Store.Touch(g.Header())
 	s := g.Session()
@@ -64,7 +64,7 @@ func (t *Table) setNotice(g *state.Grant, notice *lockcmd.ReleaseNotice) {
 
 // notifyListeners gives a notice to every listener that blocks a waiter, in grant ID order (HF-28.9). The
 // keys for which it has no steps left continue from the backlog.
-func (t *Table) notifyListeners() {
+func (t *engine) notifyListeners() {
 	x := &t.state.Listeners
 	if len(x.Changed) == 0 {
 		return
@@ -95,7 +95,7 @@ func (t *Table) notifyListeners() {
 }
 
 // resumeNotices continues notifyListeners for one key. l is nil if the lock no longer exists.
-func (t *Table) resumeNotices(l *state.Lock, mode lockcmd.Mode, from lockcmd.GrantID) (next lockcmd.GrantID, done bool) {
+func (t *engine) resumeNotices(l *state.Lock, mode lockcmd.Mode, from lockcmd.GrantID) (next lockcmd.GrantID, done bool) {
 	if l == nil {
 		return 0, true
 	}
@@ -105,7 +105,7 @@ func (t *Table) resumeNotices(l *state.Lock, mode lockcmd.Mode, from lockcmd.Gra
 	return next, done
 }
 
-func (t *Table) notify(contended map[lockcmd.GrantID]*state.Grant) {
+func (t *engine) notify(contended map[lockcmd.GrantID]*state.Grant) {
 	for _, id := range slices.Sorted(maps.Keys(contended)) {
 		t.setNotice(contended[id], contentionNotice)
 	}
@@ -113,7 +113,7 @@ func (t *Table) notify(contended map[lockcmd.GrantID]*state.Grant) {
 
 // findContended adds the listeners of one key that block a waiter, starting at a grant ID. If it runs out
 // of steps, it returns the ID of the next listener.
-func (t *Table) findContended(l *state.Lock, mode lockcmd.Mode, from lockcmd.GrantID, contended map[lockcmd.GrantID]*state.Grant) (next lockcmd.GrantID, done bool) {
+func (t *engine) findContended(l *state.Lock, mode lockcmd.Mode, from lockcmd.GrantID, contended map[lockcmd.GrantID]*state.Grant) (next lockcmd.GrantID, done bool) {
 	listeners := t.state.Listeners.Grants[state.ListenerKey{Lock: l.Self, Mode: mode}]
 	if listeners == nil {
 		return 0, true

@@ -10,7 +10,7 @@ import (
 
 // resizeSemaphores gives the semaphores in use the sizes that a new policy imposes (HF-27.11). It returns the
 // namespaces that the caller must serve, in the order of their first entries in the policy.
-func (t *Table) resizeSemaphores() (changed []*state.Namespace) {
+func (t *engine) resizeSemaphores() (changed []*state.Namespace) {
 	for _, entry := range t.state.Admission.Policy.Document().Locks {
 		if ns := t.state.Namespaces[entry.Namespace]; ns != nil && t.resize(ns, entry) && !slices.Contains(changed, ns) {
 			changed = append(changed, ns)
@@ -19,7 +19,7 @@ func (t *Table) resizeSemaphores() (changed []*state.Namespace) {
 	return changed
 }
 
-func (t *Table) resize(ns *state.Namespace, entry policy.LockPolicy) (changed bool) {
+func (t *engine) resize(ns *state.Namespace, entry policy.LockPolicy) (changed bool) {
 	if entry.Resize == 0 {
 		return false
 	}

@@ -11,7 +11,7 @@ import (
 
 // grantWaitersOrDefer runs grantWaiters after a command and defers to the backlog whatever exceeds
 // the budget.
-func (t *Table) grantWaitersOrDefer(ns *state.Namespace) {
+func (t *engine) grantWaitersOrDefer(ns *state.Namespace) {
 	if t.grantWaiters(ns) {
 		t.deferGrants(ns, false)
 	}
@@ -20,7 +20,7 @@ func (t *Table) grantWaitersOrDefer(ns *state.Namespace) {
 // grantWaiters serves a namespace: it grants every grantable waiter, resolves one deadlock, continues a
 // review, and repeats until none of these is left (HF-4.3, HF-8.2). It returns true if the batch's budget
 // or steps ran out first. It resolves all deadlocks even then.
-func (t *Table) grantWaiters(ns *state.Namespace) (exhausted bool) {
+func (t *engine) grantWaiters(ns *state.Namespace) (exhausted bool) {
 	if t.state.HasBacklog() {
 		t.state.Backlog.Changed[ns.Name] = true
 	}
@@ -33,7 +33,7 @@ func (t *Table) grantWaiters(ns *state.Namespace) (exhausted bool) {
 }
 
 // serve is grantWaiters with the steps that the current search has left.
-func (t *Table) serve(ns *state.Namespace) (exhausted bool) {
+func (t *engine) serve(ns *state.Namespace) (exhausted bool) {
 	for progress := true; progress; {
 		if !t.allowed.hasScanned && ns.Sweep != nil && t.hasBacklogSteps() {
 			// A namespace with a backlog is swept in every batch. If the first sweep were charged, a long queue
@@ -59,7 +59,7 @@ func (t *Table) serve(ns *state.Namespace) (exhausted bool) {
 
 // grantNext grants or suspends the first grantable waiter. exhausted is true if there may be one, but the
 // batch cannot grant it.
-func (t *Table) grantNext(ns *state.Namespace) (progress, exhausted bool) {
+func (t *engine) grantNext(ns *state.Namespace) (progress, exhausted bool) {
 	if !t.hasBacklogSteps() || !t.state.HasSearchSteps() {
 		return false, true
 	}
@@ -83,7 +83,7 @@ func (t *Table) grantNext(ns *state.Namespace) (progress, exhausted bool) {
 
 // enqueue inserts a request after the last waiter that outranks it, and then adjusts for nested
 // scopes.
-func (t *Table) enqueue(r *state.Request) {
+func (t *engine) enqueue(r *state.Request) {
 	at := r.NS.LastWithRank(r.Rank())
 	for at != nil && !at.Outranks(r) {
 		t.state.Meter.Add(1)
@@ -96,7 +96,7 @@ func (t *Table) enqueue(r *state.Request) {
 // adjustForNesting moves a request that was just queued by rank, so that nested requests stay ahead
 // of the conflicting waiters that their parents block. The opposite order would be a deadlock, so if
 // a search is interrupted, it is left to deadlock detection.
-func (t *Table) adjustForNesting(r *state.Request) {
+func (t *engine) adjustForNesting(r *state.Request) {
 	last, first := r, r
 	if r.Order.Next != nil {
 		t.state.TrySearch(func() { last = conflict.LastChildOfBlockers(r) })
@@ -118,13 +118,13 @@ func (t *Table) adjustForNesting(r *state.Request) {
 // counted for one waiter only: the oldest of those that arrived before r, conflict with it and are
 // now behind it. If r has moved, until is its former successor; waiters from there on were already
 // behind it. If the search is interrupted, the remaining overtakes are not counted.
-func (t *Table) countOvertakes(r *state.Request, until *state.Request) {
+func (t *engine) countOvertakes(r *state.Request, until *state.Request) {
 	if r.Order.Next != nil {
 		t.state.TrySearch(func() { t.countOvertakesOnLocks(r, until) })
 	}
 }
 
-func (t *Table) countOvertakesOnLocks(r *state.Request, until *state.Request) {
+func (t *engine) countOvertakesOnLocks(r *state.Request, until *state.Request) {
 	for i := range r.Entries {
 		qe := &r.Entries[i]
 		if qe.Next == nil {
@@ -146,7 +146,7 @@ func (t *Table) countOvertakesOnLocks(r *state.Request, until *state.Request) {
 	}
 }
 
-func (t *Table) addOvertaker(w *state.Request, by lockcmd.Index) {
+func (t *engine) addOvertaker(w *state.Request, by lockcmd.Index) {
 	t.state.Meter.Add(state.EntitySteps + len(w.Overtakers)/4)
 	if slices.Contains(w.Overtakers, by) {
 		return
@@ -160,7 +160,7 @@ func (t *Table) addOvertaker(w *state.Request, by lockcmd.Index) {
 
 // promoteStarved requeues the waiters that have reached the pass limit, in arrival order. A
 // promotion can bring other waiters to the limit (HF-4.6).
-func (t *Table) promoteStarved(ns *state.Namespace) {
+func (t *engine) promoteStarved(ns *state.Namespace) {
 	for len(ns.Starving) > 0 {
 		w := ns.Starving[0]
 		ns.Starving = ns.Starving[1:]
@@ -178,7 +178,7 @@ func (t *Table) promoteStarved(ns *state.Namespace) {
 }
 
 // move dequeues w, calls reinsert, and handles the resulting overtakes, wakeups and new edges.
-func (t *Table) move(w *state.Request, reinsert func()) {
+func (t *engine) move(w *state.Request, reinsert func()) {
 	behind := w.Order.Next
 	t.state.WakeBehind(w)
 	t.state.Dequeue(w)

@@ -11,7 +11,7 @@ import (
 
 // openSession opens a session, or returns the one that was opened with the same nonce (HF-2.1,
 // HF-7.4).
-func (t *Table) openSession(c *lockcmd.OpenSession) {
+func (t *engine) openSession(c *lockcmd.OpenSession) {
 	key := state.OpenSessionNonce(c)
 	digest := t.digest(c)
 	if n := t.state.Nonces[key]; c.Nonce != "" && n != nil {
@@ -47,7 +47,7 @@ func (t *Table) openSession(c *lockcmd.OpenSession) {
 	t.succeed()
 }
 
-func (t *Table) newSession(principal, namespace string, ttl lockcmd.Millis, metadata, nonce string) *state.Session {
+func (t *engine) newSession(principal, namespace string, ttl lockcmd.Millis, metadata, nonce string) *state.Session {
 	t.state.Globals.SessionsOpened++
 	t.state.Meter.Add(2 * state.EntitySteps)
 	s := &state.Session{
@@ -61,7 +61,7 @@ func (t *Table) newSession(principal, namespace string, ttl lockcmd.Millis, meta
 
 // extendSession moves a live session's deadline to one TTL from now, unless it is already later
 // (HF-2.2).
-func (t *Table) extendSession(s *state.Session) {
+func (t *engine) extendSession(s *state.Session) {
 	if deadline := t.state.Globals.Time + s.TTL; deadline > s.Deadline {
 		t.state.Store.Touch(s.Header())
 		s.Deadline = deadline // fireTimer reschedules the timer lazily
@@ -69,21 +69,21 @@ func (t *Table) extendSession(s *state.Session) {
 }
 
 // setResultSession stores the session's ID and namespace in the result, and its deadline if it is alive.
-func (t *Table) setResultSession(s *state.Session) {
+func (t *engine) setResultSession(s *state.Session) {
 	t.result.Session, t.result.Namespace = s.ID, s.Namespace
 	if s.Alive() {
 		t.result.SessionDeadline = s.Deadline
 	}
 }
 
-func (t *Table) rejectExpired(s *state.Session) {
+func (t *engine) rejectExpired(s *state.Session) {
 	t.reject(lockcmd.SessionExpired)
 	t.result.Ended, t.result.Detail = s.Ended, s.Detail
 }
 
 // authorize returns and renews the session of a command. If the session is unknown, has ended or
 // belongs to another principal, it rejects the command and returns nil (HF-2.2, HF-2.3).
-func (t *Table) authorize(id lockcmd.SessionID, principal string) *state.Session {
+func (t *engine) authorize(id lockcmd.SessionID, principal string) *state.Session {
 	s := t.state.Session(id)
 	switch {
 	case s == nil:
@@ -109,7 +109,7 @@ func (t *Table) authorize(id lockcmd.SessionID, principal string) *state.Session
 
 // authorizeIn is like authorize, but treats a session in another namespace as unknown (HF-5.3).
 // The result for another principal's session does not depend on the namespace, which it would reveal.
-func (t *Table) authorizeIn(namespace string, c *lockcmd.Caller) *state.Session {
+func (t *engine) authorizeIn(namespace string, c *lockcmd.Caller) *state.Session {
 	if s := t.state.Session(c.Session); s != nil && s.Principal == c.Principal && !s.InNamespace(namespace) {
 		t.reject(lockcmd.SessionNotFound)
 		t.result.Session = c.Session
@@ -118,7 +118,7 @@ func (t *Table) authorizeIn(namespace string, c *lockcmd.Caller) *state.Session 
 	return t.authorize(c.Session, c.Principal)
 }
 
-func (t *Table) renewSession(c *lockcmd.RenewSession) {
+func (t *engine) renewSession(c *lockcmd.RenewSession) {
 	if s := t.authorize(c.Session, c.Principal); s != nil {
 		if !t.isThrottled() { // the client repeats the acknowledgement in later commands
 			t.acknowledge(s, c.Acked)
@@ -128,7 +128,7 @@ func (t *Table) renewSession(c *lockcmd.RenewSession) {
 }
 
 // closeSession ends a session on behalf of its client (HF-2.3).
-func (t *Table) closeSession(c *lockcmd.CloseSession) {
+func (t *engine) closeSession(c *lockcmd.CloseSession) {
 	s := t.authorize(c.Session, c.Principal)
 	if s == nil {
 		return
@@ -141,7 +141,7 @@ func (t *Table) closeSession(c *lockcmd.CloseSession) {
 }
 
 // revokeSession ends a session on behalf of an operator.
-func (t *Table) revokeSession(c *lockcmd.RevokeSession) {
+func (t *engine) revokeSession(c *lockcmd.RevokeSession) {
 	s := t.state.Sessions[c.Session]
 	t.result.Session = c.Session
 	switch {
@@ -160,7 +160,7 @@ func (t *Table) revokeSession(c *lockcmd.RevokeSession) {
 
 // endByCommand ends a session and emits its event. Its waits and grants are removed after the work
 // that is already in the backlog.
-func (t *Table) endByCommand(s *state.Session, reason lockcmd.EndReason, detail string) {
+func (t *engine) endByCommand(s *state.Session, reason lockcmd.EndReason, detail string) {
 	t.succeed()
 	t.endSession(s, reason, detail)
 	t.emitSessionEnded(s)
@@ -172,7 +172,7 @@ func (t *Table) endByCommand(s *state.Session, reason lockcmd.EndReason, detail 
 // endSession marks a session as ended. From then on its commands are rejected, its waits are
 // aborted and its grants are ending (HF-2.3, HF-2.3a). The caller must schedule the removal of any
 // waits and grants.
-func (t *Table) endSession(s *state.Session, reason lockcmd.EndReason, detail string) {
+func (t *engine) endSession(s *state.Session, reason lockcmd.EndReason, detail string) {
 	t.state.Store.Touch(s.Header())
 	t.state.Meter.Add(state.EntitySteps + s.Waits.Len)
 	s.Ended, s.Detail, s.EndedAt = reason, detail, t.state.Globals.Time
@@ -196,7 +196,7 @@ func (t *Table) endSession(s *state.Session, reason lockcmd.EndReason, detail st
 	}
 }
 
-func (t *Table) emitSessionEnded(s *state.Session) {
+func (t *engine) emitSessionEnded(s *state.Session) {
 	t.emit(lockcmd.Event{
 		Kind: lockcmd.EventSessionEnded, Namespace: s.Namespace, Principal: s.Principal, Session: s.ID,
 		Ended: s.Ended, Detail: s.Detail, SessionMetadata: s.Metadata,
@@ -204,7 +204,7 @@ func (t *Table) emitSessionEnded(s *state.Session) {
 }
 
 // endImplicit ends an implicit session that has no grants or waits left (HF-4.12).
-func (t *Table) endImplicit(s *state.Session, reason lockcmd.EndReason, detail string) {
+func (t *engine) endImplicit(s *state.Session, reason lockcmd.EndReason, detail string) {
 	if !s.Implicit || !s.Alive() || s.Grants.Len > 0 || s.Waits.Len > 0 {
 		return
 	}
@@ -214,7 +214,7 @@ func (t *Table) endImplicit(s *state.Session, reason lockcmd.EndReason, detail s
 
 // evictEnded deletes the ended sessions and cancelled nonces that exceed the retention time or
 // count. A session is kept until the backlog has finished with it. It returns false if it ran out of steps.
-func (t *Table) evictEnded() (done bool) {
+func (t *engine) evictEnded() (done bool) {
 	limit := t.state.Tuning.RetainedSessions
 	if t.state.HasBacklog() { // suspend the count limit during a mass expiry
 		limit = math.MaxInt
@@ -259,13 +259,13 @@ func (t *Table) evictEnded() (done bool) {
 // A nonce deduplicates a command that opens a session and so cannot have a request ID yet (HF-7.4).
 
 // extendByNonce renews the session that was opened with a nonce, if it is still alive.
-func (t *Table) extendByNonce(key state.NonceKey) {
+func (t *engine) extendByNonce(key state.NonceKey) {
 	if n := t.state.Nonces[key]; n != nil {
 		t.extendIfAlive(n.Session, key.Principal)
 	}
 }
 
-func (t *Table) recordNonce(key state.NonceKey, s *state.Session, digest uint64) {
+func (t *engine) recordNonce(key state.NonceKey, s *state.Session, digest uint64) {
 	n := &state.Nonce{NonceKey: key.Clone(), Session: s.ID, Digest: digest}
 	t.state.Nonces[n.NonceKey] = n
 	t.state.Store.Add(n)

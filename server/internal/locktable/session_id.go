@@ -13,14 +13,12 @@ const (
 	feistelRounds      = 4
 )
 
-// NthSessionID returns the ID of the session with the number n, counting from 1 (HF-2.1).
-//
-// The ID is a keyed permutation of n: a four-round Feistel network over 62 bits. IDs therefore never
+// NthSessionID is a keyed permutation of n: a four-round Feistel network over 62 bits. IDs therefore never
 // repeat and are the same on every replica, but one ID does not reveal another. Bit 62 is always set,
 // so an ID has 19 digits and fits in an int64.
 //
 // A table without a key numbers its sessions 1, 2, 3, which keeps tests readable. Servers always set a key.
-func (t *Table) NthSessionID(n uint64) lockcmd.SessionID {
+func (t *engine) NthSessionID(n uint64) lockcmd.SessionID {
 	if t.state.Globals.SessionKey == 0 {
 		return lockcmd.SessionID(n)
 	}
@@ -32,7 +30,7 @@ func (t *Table) NthSessionID(n uint64) lockcmd.SessionID {
 }
 
 // sessionNumber is the inverse of NthSessionID. It returns 0 for a malformed ID.
-func (t *Table) sessionNumber(id lockcmd.SessionID) uint64 {
+func (t *engine) sessionNumber(id lockcmd.SessionID) uint64 {
 	if t.state.Globals.SessionKey == 0 {
 		return uint64(id)
 	}
@@ -46,7 +44,7 @@ func (t *Table) sessionNumber(id lockcmd.SessionID) uint64 {
 	return left<<halfBits | right
 }
 
-func (t *Table) feistel(round, half uint64) uint64 {
+func (t *engine) feistel(round, half uint64) uint64 {
 	var block [16]byte
 	binary.BigEndian.PutUint64(block[:], t.state.Globals.SessionKey)
 	binary.BigEndian.PutUint64(block[8:], round<<32|half)

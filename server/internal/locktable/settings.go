@@ -9,17 +9,17 @@ import (
 	"github.com/holdfast-dev/holdfast/server/internal/policy"
 )
 
-func (t *Table) setLimits(c *lockcmd.SetLimits) {
+func (t *engine) setLimits(c *lockcmd.SetLimits) {
 	t.state.Globals.Limits = c.Limits
 	t.succeed()
 }
 
-func (t *Table) setMemoryFull(c *lockcmd.SetMemoryFull) {
+func (t *engine) setMemoryFull(c *lockcmd.SetMemoryFull) {
 	t.state.Globals.MemoryFull = c.Full
 	t.succeed()
 }
 
-func (t *Table) setCapacity(c *lockcmd.SetCapacity) {
+func (t *engine) setCapacity(c *lockcmd.SetCapacity) {
 	const maxBytes = 1 << 56 // rules out an overflow
 	if t.state.IsV0() {      // 810b1277 has continued the log
 		t.leaveV0()
@@ -31,12 +31,12 @@ func (t *Table) setCapacity(c *lockcmd.SetCapacity) {
 // versionFor returns the semantics version under which a batch is applied. A feature must be active
 // in the table and also declared by the entry, because an older node relies on the entry's version
 // to detect that it cannot apply it.
-func (t *Table) versionFor(b *lockcmd.Batch) uint32 {
+func (t *engine) versionFor(b *lockcmd.Batch) uint32 {
 	return max(min(b.Version, t.state.Globals.Version), lockcmd.InitialVersion)
 }
 
 // setSemantics activates a version. The leader proposes it once every member supports it (HF-10.7).
-func (t *Table) setSemantics(c *lockcmd.SetSemantics) {
+func (t *engine) setSemantics(c *lockcmd.SetSemantics) {
 	if c.Version < max(t.state.Globals.Version, lockcmd.InitialVersion) || c.Version > lockcmd.MaxSemanticsVersion {
 		t.reject(lockcmd.InvalidVersion)
 		return
@@ -50,7 +50,7 @@ func (t *Table) setSemantics(c *lockcmd.SetSemantics) {
 }
 
 // setPolicy replaces the policy (HF-15.4). An identical policy changes nothing.
-func (t *Table) setPolicy(c *lockcmd.SetPolicy) {
+func (t *engine) setPolicy(c *lockcmd.SetPolicy) {
 	if !t.require(admit.Admin(t.state, c)) {
 		return
 	}
@@ -80,9 +80,7 @@ func (t *Table) setPolicy(c *lockcmd.SetPolicy) {
 	}
 }
 
-// PreviousPolicy returns the policy that the last lockcmd.SetPolicy replaced, and whether that command was a
-// rollback (HF-15.4). The caller must not modify the document.
-func (t *Table) PreviousPolicy() (previous policy.Document, rolledBack bool) {
+func (t *engine) PreviousPolicy() (previous policy.Document, rolledBack bool) {
 	if t.state.Policy == nil {
 		return policy.Document{}, false
 	}
@@ -91,7 +89,7 @@ func (t *Table) PreviousPolicy() (previous policy.Document, rolledBack bool) {
 
 // installMovedPolicy installs the policy that results from the arrival or departure of a namespace. The
 // previous policy gets the same entries for that namespace, so that a rollback does not undo the move.
-func (t *Table) installMovedPolicy(p *policy.Policy, namespace string) {
+func (t *engine) installMovedPolicy(p *policy.Policy, namespace string) {
 	previous, rolledBack := t.PreviousPolicy()
 	t.state.InstallPolicy(p, &state.StoredPolicy{
 		Revision: t.state.Admission.Revision + 1, Previous: previous.Without(namespace).With(namespace, p.Document()), RolledBack: rolledBack,
@@ -100,7 +98,7 @@ func (t *Table) installMovedPolicy(p *policy.Policy, namespace string) {
 
 // abortDeniedWaits ends the waits that the policy does not allow, in order of arrival (HF-15.3). All
 // of them leave their queues before the backlog grants anything.
-func (t *Table) abortDeniedWaits() {
+func (t *engine) abortDeniedWaits() {
 	var denied []*state.Request
 	for _, ns := range t.state.Namespaces {
 		for r := ns.Order.First; r != nil; r = r.Order.Next {

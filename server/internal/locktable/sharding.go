@@ -11,23 +11,20 @@ import (
 // maxTokenFloor leaves a later epoch for a recovery (HF-23.1).
 const maxTokenFloor = (lockcmd.EpochOrigin+lockcmd.MaxEpoch)*lockcmd.TokensPerEpoch - 1
 
-// Sharding returns the cluster's name, role and directory.
-func (t *Table) Sharding() lockcmd.Sharding { return t.state.Globals.Sharding }
+func (t *engine) Sharding() lockcmd.Sharding { return t.state.Globals.Sharding }
 
-// Guard returns the guard that commands must carry.
-func (t *Table) Guard() lockcmd.IncarnationGuard {
+func (t *engine) Guard() lockcmd.IncarnationGuard {
 	return lockcmd.IncarnationGuard{Epoch: t.state.Globals.Epoch, DirectoryID: t.state.Globals.Sharding.DirectoryID, DirectoryEpoch: t.state.Globals.Sharding.DirectoryEpoch}
 }
 
-// TokenCounter returns a value that no fencing token of this table exceeds.
-func (t *Table) TokenCounter() uint64 { return t.state.Globals.TokenCounter }
+func (t *engine) TokenCounter() uint64 { return t.state.Globals.TokenCounter }
 
-func (t *Table) refuse(reason error) {
+func (t *engine) refuse(reason error) {
 	t.reject(lockcmd.PlacementRefused)
 	t.result.Err = reason
 }
 
-func (t *Table) requireGuard(guard lockcmd.IncarnationGuard) bool {
+func (t *engine) requireGuard(guard lockcmd.IncarnationGuard) bool {
 	ok := t.state.Globals.Sharding.Enabled() && guard == t.Guard()
 	if !ok {
 		t.reject(lockcmd.WrongIncarnation)
@@ -35,7 +32,7 @@ func (t *Table) requireGuard(guard lockcmd.IncarnationGuard) bool {
 	return ok
 }
 
-func (t *Table) requireTokenFloor(floor uint64) bool {
+func (t *engine) requireTokenFloor(floor uint64) bool {
 	if t.state.Globals.Version != lockcmd.InitialVersion && lockcmd.IsV0Token(floor) {
 		return true
 	}
@@ -47,7 +44,7 @@ func (t *Table) requireTokenFloor(floor uint64) bool {
 
 // enableSharding reconciles only a directory cluster that is in use. An idle one may have been wiped, or
 // restored from a backup that predates the sharding, so other clusters may have its namespaces.
-func (t *Table) enableSharding(c *lockcmd.EnableSharding) {
+func (t *engine) enableSharding(c *lockcmd.EnableSharding) {
 	switch s := t.state.Globals.Sharding; {
 	case c.Name == "":
 		t.refuse(errors.New("the cluster name is empty"))
@@ -66,9 +63,9 @@ func (t *Table) enableSharding(c *lockcmd.EnableSharding) {
 	}
 }
 
-func (t *Table) hasLiveSession() bool { return len(t.state.Sessions) > t.state.EndedSessions.Len() }
+func (t *engine) hasLiveSession() bool { return len(t.state.Sessions) > t.state.EndedSessions.Len() }
 
-func (t *Table) attachDirectory(c *lockcmd.AttachDirectory) {
+func (t *engine) attachDirectory(c *lockcmd.AttachDirectory) {
 	if !t.requireGuard(c.Guard) {
 		return
 	}
@@ -81,7 +78,7 @@ func (t *Table) attachDirectory(c *lockcmd.AttachDirectory) {
 	t.succeed()
 }
 
-func (t *Table) reconcile(c *lockcmd.Reconcile) {
+func (t *engine) reconcile(c *lockcmd.Reconcile) {
 	if !t.requireGuard(c.Guard) || !t.requireTokenFloor(c.TokenFloor) {
 		return
 	}

@@ -10,24 +10,24 @@ import (
 // Restore builds a table from the output of a Snapshot. Its errors wrap lockcmd.ErrCorrupt or
 // lockcmd.ErrUnsupportedVersion. It checks only the structure, so the caller should also compare the
 // table's Hash with that of the snapshot.
-func Restore(from io.Reader) (*Table, error) { return RestoreWithTuning(lockcmd.DefaultTuning, from) }
+func Restore(from io.Reader) (Table, error) { return RestoreWithTuning(lockcmd.DefaultTuning, from) }
 
 // RestoreWithTuning is like Restore with custom tuning. It is intended for tests.
-func RestoreWithTuning(tuning lockcmd.Tuning, from io.Reader) (*Table, error) {
+func RestoreWithTuning(tuning lockcmd.Tuning, from io.Reader) (Table, error) {
 	return restoreTable(tuning, from, false)
 }
 
 // RestoreStored is like RestoreWithTuning, and also recognizes a snapshot of semantics version 0.
-func RestoreStored(tuning lockcmd.Tuning, from io.Reader) (*Table, error) {
+func RestoreStored(tuning lockcmd.Tuning, from io.Reader) (Table, error) {
 	return restoreTable(tuning, from, true)
 }
 
-func restoreTable(tuning lockcmd.Tuning, from io.Reader, mayBeV0 bool) (*Table, error) {
+func restoreTable(tuning lockcmd.Tuning, from io.Reader, mayBeV0 bool) (Table, error) {
 	restored, err := restore.Read(tuning, from, mayBeV0)
 	if err != nil {
 		return nil, err
 	}
-	return newTable(restored), nil
+	return newEngine(restored), nil
 }
 
 // A Snapshot is a copy-on-write image of a table that is read in small chunks, so Apply can continue between
@@ -44,5 +44,4 @@ type Snapshot interface {
 	Close()
 }
 
-// Snapshot starts a snapshot in constant time. It supersedes any earlier one.
-func (t *Table) Snapshot() Snapshot { return t.state.StartSnapshot() }
+func (t *engine) Snapshot() Snapshot { return t.state.StartSnapshot() }

@@ -16,7 +16,7 @@ import (
 // A log that has been released must not change, so append a new one.
 var goldenLogs = []struct {
 	name   string
-	replay func(*testing.T) *locktable.Table
+	replay func(*testing.T) locktable.Table
 }{
 	{"core", replayGoldenLog}, {"auth", replayGoldenAuthLog}, {"operator", replayGoldenOperatorLog},
 	{"declarations", replayGoldenDeclarationLog}, {"sharding", replayGoldenShardingLog}, {"steps", replayGoldenStepsLog},
@@ -28,7 +28,7 @@ var goldenLogs = []struct {
 var goldenTuning = lockcmd.Tuning{BatchWork: 1, PassLimit: 1, DedupEntries: 100, RetainedSessions: 100, Tokens: 10, Declarations: 10}
 
 // replayGoldenLog applies a log of sessions, grants, waits and deadlocks.
-func replayGoldenLog(t *testing.T) *locktable.Table {
+func replayGoldenLog(t *testing.T) locktable.Table {
 	t.Helper()
 	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(want lockcmd.Outcome, c lockcmd.Command) lockcmd.Result {
@@ -101,7 +101,7 @@ func replayGoldenLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenAuthLog is like replayGoldenLog for the policy, API tokens and quotas.
-func replayGoldenAuthLog(t *testing.T) *locktable.Table {
+func replayGoldenAuthLog(t *testing.T) locktable.Table {
 	t.Helper()
 	f := &tabletest.Fixture{Table: locktable.NewWithTuning(goldenTuning)}
 	const principal = "oidc:corp:billing"
@@ -160,7 +160,7 @@ func newGoldenFixture(t *testing.T) (*tabletest.Fixture, func(lockcmd.SessionID,
 func exclusive(name string) lockcmd.Claim { return lockcmd.Claim{Name: name, Mode: lockcmd.X} }
 
 // replayGoldenOperatorLog covers lock policies, minimum holds, release requests, freezes and the capacity.
-func replayGoldenOperatorLog(t *testing.T) *locktable.Table {
+func replayGoldenOperatorLog(t *testing.T) locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
 	f.MustApply(t, &lockcmd.SetCapacity{Capacity: lockcmd.Capacity{Bytes: 1 << 20, MinShare: 1 << 10}}, lockcmd.Done)
@@ -213,7 +213,7 @@ func replayGoldenOperatorLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenDeclarationLog covers semaphores and declarations.
-func replayGoldenDeclarationLog(t *testing.T) *locktable.Table {
+func replayGoldenDeclarationLog(t *testing.T) locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
 	permits := acquire(1, tabletest.PermitsOf("pool", 2, 7))
@@ -234,7 +234,7 @@ func replayGoldenDeclarationLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenShardingLog covers a directory cluster in its grace period, with a namespace that is draining.
-func replayGoldenShardingLog(t *testing.T) *locktable.Table {
+func replayGoldenShardingLog(t *testing.T) locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
 	f.MustApply(t, &lockcmd.EnableSharding{Name: "east", IsDirectory: true}, lockcmd.Done)
@@ -261,7 +261,7 @@ func replayGoldenShardingLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenStepsLog leaves a review and contention notices unfinished.
-func replayGoldenStepsLog(t *testing.T) *locktable.Table {
+func replayGoldenStepsLog(t *testing.T) locktable.Table {
 	t.Helper()
 	f, acquire := newGoldenFixture(t)
 	for range 3 {
@@ -279,7 +279,7 @@ func replayGoldenStepsLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenTermsLog leaves two skipped ranges, a wrong guess, and a waiter in a grace period.
-func replayGoldenTermsLog(t *testing.T) *locktable.Table {
+func replayGoldenTermsLog(t *testing.T) locktable.Table {
 	t.Helper()
 	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(commands ...lockcmd.Command) {
@@ -293,7 +293,7 @@ func replayGoldenTermsLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenRenewalLog leaves a lease that has been renewed and shortened.
-func replayGoldenRenewalLog(t *testing.T) *locktable.Table {
+func replayGoldenRenewalLog(t *testing.T) locktable.Table {
 	t.Helper()
 	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(commands ...lockcmd.Command) lockcmd.Result {
@@ -308,7 +308,7 @@ func replayGoldenRenewalLog(t *testing.T) *locktable.Table {
 
 // replayGoldenSlotsLog leaves a resized semaphore with a numbered holder, tombstone and waiter, a waiter that has
 // failed, and a grant whose metadata has changed.
-func replayGoldenSlotsLog(t *testing.T) *locktable.Table {
+func replayGoldenSlotsLog(t *testing.T) locktable.Table {
 	t.Helper()
 	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(commands ...lockcmd.Command) lockcmd.Result {
@@ -328,7 +328,7 @@ func replayGoldenSlotsLog(t *testing.T) *locktable.Table {
 }
 
 // replayGoldenCachedLog leaves a marked grant that has been recalled, the result of the recall, and a confirmed grant.
-func replayGoldenCachedLog(t *testing.T) *locktable.Table {
+func replayGoldenCachedLog(t *testing.T) locktable.Table {
 	t.Helper()
 	table := locktable.NewWithTuning(goldenTuning)
 	apply := func(commands ...lockcmd.Command) lockcmd.Result {

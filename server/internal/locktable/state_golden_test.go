@@ -30,7 +30,7 @@ var recordNames = map[encoding.RecordKind]string{
 var regenerateGolden = flag.Bool("regenerate-golden", false, "overwrite the golden files; see docs/design/adding-a-command.md")
 
 // formatGolden returns the state hash and the sorted records of a snapshot, in hexadecimal.
-func formatGolden(t *testing.T, table *locktable.Table) string {
+func formatGolden(t *testing.T, table locktable.Table) string {
 	t.Helper()
 	var lines []string
 	for _, record := range recordsOf(t, table) {
@@ -40,7 +40,7 @@ func formatGolden(t *testing.T, table *locktable.Table) string {
 	return fmt.Sprintf("hash %016x\n%s", table.Hash(), strings.Join(lines, ""))
 }
 
-func recordsOf(t *testing.T, table *locktable.Table) (records [][]byte) {
+func recordsOf(t *testing.T, table locktable.Table) (records [][]byte) {
 	t.Helper()
 	for record, err := range codec.ReadRecords(bytes.NewReader(tabletest.SnapshotBytes(table))) {
 		if err != nil {
@@ -51,7 +51,7 @@ func recordsOf(t *testing.T, table *locktable.Table) (records [][]byte) {
 	return records
 }
 
-func restoreRecords(records [][]byte) (*locktable.Table, error) {
+func restoreRecords(records [][]byte) (locktable.Table, error) {
 	var data []byte
 	for _, record := range records {
 		data = append(binary.AppendUvarint(data, uint64(len(record))), record...)

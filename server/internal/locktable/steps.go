@@ -47,7 +47,7 @@ type allowances struct {
 }
 
 // startCounting resets the meter and the allowances at the start of a batch.
-func (t *Table) startCounting() {
+func (t *engine) startCounting() {
 	limit, byPrincipal := t.state.Tuning.Steps, t.allowed.byPrincipal
 	if limit == 0 || t.state.IsV0() {
 		limit = math.MaxInt / 4
@@ -60,14 +60,14 @@ func (t *Table) startCounting() {
 }
 
 // startSearch gives the searches that follow a new allowance.
-func (t *Table) startSearch() { t.state.SearchEnd = t.state.Meter.Steps + t.allowed.limit }
+func (t *engine) startSearch() { t.state.SearchEnd = t.state.Meter.Steps + t.allowed.limit }
 
 // minDescriptionSteps is what describe always allows. It suffices for the blockers of an ordinary request.
 const minDescriptionSteps = 256
 
 // describe calls f to compute a part of a result that the state does not depend on, and may interrupt it.
 // Some replicas skip such work (Batch.SkipBlockers), so it has a meter of its own.
-func (t *Table) describe(f func()) {
+func (t *engine) describe(f func()) {
 	a := &t.allowed
 	start := a.description.Steps
 	t.state.Meter = &a.description
@@ -78,33 +78,33 @@ func (t *Table) describe(f func()) {
 
 // mayCheckRenewals reports whether the batch may check new durations against the policy before its timers
 // fire. This is its first work.
-func (t *Table) mayCheckRenewals() bool { return t.state.Meter.Steps <= t.allowed.limit/4 }
+func (t *engine) mayCheckRenewals() bool { return t.state.Meter.Steps <= t.allowed.limit/4 }
 
 // mayEvict reports whether the batch may discard another retained record. It leaves half of the allowance to
 // the timers.
-func (t *Table) mayEvict() bool {
+func (t *engine) mayEvict() bool {
 	return t.state.Meter.Steps-t.allowed.expiryStart <= t.allowed.limit/4
 }
 
 // mayFireTimers reports whether the batch may expire another object. This follows the evictions.
-func (t *Table) mayFireTimers() bool {
+func (t *engine) mayFireTimers() bool {
 	// Each of these namespaces gets a deadlock search with an allowance of its own.
 	const maxSuspectNamespaces = 2
 	return t.state.Meter.Steps-t.allowed.expiryStart <= t.allowed.limit/2 &&
 		(len(t.state.SuspectNamespaces) < maxSuspectNamespaces || t.state.Tuning.Steps == 0 || t.state.IsV0())
 }
 
-func (t *Table) hasBacklogSteps() bool { return t.allowed.backlog > 0 }
+func (t *engine) hasBacklogSteps() bool { return t.allowed.backlog > 0 }
 
 // backlogWork calls f and deducts its steps from the backlog's allowance.
-func (t *Table) backlogWork(f func()) {
+func (t *engine) backlogWork(f func()) {
 	start, allowance := t.state.Meter.Steps, t.allowed.backlog
 	f()
 	t.allowed.backlog = allowance - (t.state.Meter.Steps - start) // f may have deducted some of them itself
 }
 
 // execute applies a command and charges its sender, unless that has used up its allowance.
-func (t *Table) execute(c lockcmd.Command) {
+func (t *engine) execute(c lockcmd.Command) {
 	a := &t.allowed
 	if principal, _ := c.Sender(); principal != a.principal {
 		a.byPrincipal[a.principal] = a.used
@@ -124,12 +124,12 @@ func (t *Table) execute(c lockcmd.Command) {
 }
 
 // isThrottled reports whether the sender of the current command has no steps left.
-func (t *Table) isThrottled() bool {
+func (t *engine) isThrottled() bool {
 	return t.allowed.used >= t.allowed.limit || t.allowed.commands >= 2*t.allowed.limit
 }
 
 // mayThrottle is false for a session's renewal, and for the commands that can end a flood of requests.
-func (t *Table) mayThrottle(c lockcmd.Command) bool {
+func (t *engine) mayThrottle(c lockcmd.Command) bool {
 	switch c.(type) { //nolint:gochecksumtype // the other commands are renewals, or need an administrator or a node
 	case *lockcmd.OpenSession, *lockcmd.CloseSession, *lockcmd.Acquire, *lockcmd.Release, *lockcmd.Convert, *lockcmd.Renew, *lockcmd.Cancel:
 		return true

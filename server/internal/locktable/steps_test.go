@@ -151,7 +151,7 @@ func TestStepsDoNotDependOnCaches(t *testing.T) {
 
 // applyWithTwin returns a function that applies a batch to a table and to a follower that was just restored
 // from its snapshot, and compares them.
-func applyWithTwin(t *testing.T, table *locktable.Table, w workload) func(lockcmd.Batch) lockcmd.Effects {
+func applyWithTwin(t *testing.T, table locktable.Table, w workload) func(lockcmd.Batch) lockcmd.Effects {
 	return func(b lockcmd.Batch) lockcmd.Effects {
 		twin, err := locktable.RestoreWithTuning(locktable.StateOf(table).Tuning, bytes.NewReader(tabletest.SnapshotBytes(table)))
 		if err != nil {

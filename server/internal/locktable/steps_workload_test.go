@@ -71,7 +71,7 @@ func namespaceOf(s lockcmd.SessionID) string { return []string{"one", "two"}[(s-
 
 // runner applies a workload to a table.
 type runner struct {
-	*locktable.Table
+	locktable.Table
 	index    uint64
 	time     lockcmd.Millis
 	requests uint64

@@ -10,7 +10,7 @@ import (
 )
 
 // review brings a waiter's suspension up to date, and reports whether it has changed.
-func (t *Table) review(r *state.Request) bool {
+func (t *engine) review(r *state.Request) bool {
 	t.state.Meter.Add(1)
 	reason := admit.SuspensionOf(t.state, admit.InfoOf(r))
 	if reason == r.Suspension {
@@ -22,7 +22,7 @@ func (t *Table) review(r *state.Request) bool {
 
 // startReview begins to review the waiters of a namespace after a freeze, a placement or the grace period
 // has changed. The caller must then serve the namespace, which completes the review.
-func (t *Table) startReview(ns *state.Namespace) {
+func (t *engine) startReview(ns *state.Namespace) {
 	t.state.SetReviewCursor(ns, ns.Order.First)
 	t.continueReview(ns)
 }
@@ -32,7 +32,7 @@ func (t *Table) startReview(ns *state.Namespace) {
 const reviewGroupSize = 1 << 17
 
 // continueReview reviews waiters until it has changed a group of them.
-func (t *Table) continueReview(ns *state.Namespace) {
+func (t *engine) continueReview(ns *state.Namespace) {
 	r, end := ns.Review, t.state.Meter.Steps+t.allowed.limit/8
 	for group := max(1, reviewGroupSize/max(1, ns.QueueSize.Total)); r != nil && group > 0 && t.state.Meter.Steps <= end; r = r.Order.Next {
 		if t.review(r) && !t.state.IsV0() {
@@ -43,7 +43,7 @@ func (t *Table) continueReview(ns *state.Namespace) {
 }
 
 // reviewAndServe is startReview for a command.
-func (t *Table) reviewAndServe(namespace string) {
+func (t *engine) reviewAndServe(namespace string) {
 	if ns := t.state.Namespaces[namespace]; ns != nil {
 		t.startReview(ns)
 		t.grantWaitersOrDefer(ns)
@@ -51,7 +51,7 @@ func (t *Table) reviewAndServe(namespace string) {
 }
 
 // setSuspension suspends or resumes a waiter without moving it.
-func (t *Table) setSuspension(r *state.Request, reason state.Suspension) {
+func (t *engine) setSuspension(r *state.Request, reason state.Suspension) {
 	t.state.Store.Touch(r.Header())
 	t.state.Meter.Add(state.EntitySteps + state.EntrySteps*len(r.Entries))
 	t.state.WakeBehind(r)
@@ -80,7 +80,7 @@ func (t *Table) setSuspension(r *state.Request, reason state.Suspension) {
 // admitDeferred examines the deferred requests at the end of a batch, until none can be admitted (HF-29.7).
 // It skips the namespaces in which the result cannot have changed. Every round but the last admits a
 // request or completes backlog work, and none does so once the backlog's steps are spent.
-func (t *Table) admitDeferred() {
+func (t *engine) admitDeferred() {
 	if t.state.IsV0() {
 		t.admitDeferredV0()
 		return
@@ -105,7 +105,7 @@ func (t *Table) admitDeferred() {
 
 // examineDeferred examines the deferred requests that arrived at from or later. If it runs out of steps, it
 // returns the arrival of the next one.
-func (t *Table) examineDeferred(ns *state.Namespace, from lockcmd.Index, changed bool) (next lockcmd.Index, done bool) {
+func (t *engine) examineDeferred(ns *state.Namespace, from lockcmd.Index, changed bool) (next lockcmd.Index, done bool) {
 	ds := &ns.Declarations
 	if !t.hasBacklogSteps() {
 		return from, false
@@ -130,7 +130,7 @@ func (t *Table) examineDeferred(ns *state.Namespace, from lockcmd.Index, changed
 }
 
 // admit resumes a deferred request and requeues it by rank.
-func (t *Table) admit(r *state.Request) {
+func (t *engine) admit(r *state.Request) {
 	t.startSearch()
 	if r.Suspension == state.FrozenDeferredV0 {
 		t.setSuspension(r, state.FrozenV0)

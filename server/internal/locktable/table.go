@@ -15,9 +15,8 @@ import (
 // (HF-4.12, HF-7.4).
 const endedSessionRetention lockcmd.Millis = 600_000
 
-// Table is the lock state machine. It has no internal locking. Apply, Hash and Snapshot need
-// exclusive access, while views and simple accessors may run concurrently with each other.
-type Table struct {
+// engine implements Table.
+type engine struct {
 	state    *state.State
 	detector *deadlock.Detector
 
@@ -39,11 +38,11 @@ type Table struct {
 }
 
 // New returns an empty table.
-func New() *Table { return NewWithTuning(lockcmd.DefaultTuning) }
+func New() Table { return NewWithTuning(lockcmd.DefaultTuning) }
 
 // NewWithTuning returns an empty table with custom tuning. It is intended for tests.
-func NewWithTuning(tuning lockcmd.Tuning) *Table {
-	t := newTable(state.New(tuning))
+func NewWithTuning(tuning lockcmd.Tuning) Table {
+	t := newEngine(state.New(tuning))
 	t.state.Globals.Limits = lockcmd.DefaultLimits
 	t.state.Globals.Version = lockcmd.InitialVersion
 	t.state.Store.Add(&t.state.Globals)
@@ -51,20 +50,14 @@ func NewWithTuning(tuning lockcmd.Tuning) *Table {
 	return t
 }
 
-func newTable(st *state.State) *Table { return &Table{state: st, detector: deadlock.NewDetector(st)} }
+func newEngine(st *state.State) *engine {
+	return &engine{state: st, detector: deadlock.NewDetector(st)}
+}
 
 // StateOf gives packages view and invariant access to a table's state. Nothing else may call it.
-func StateOf(t *Table) *state.State { return t.state }
+func StateOf(t Table) *state.State { return t.(*engine).state }
 
-// Apply executes one batch in the order of HF-2.8:
-//
-//  1. Advance cluster time, begin a term, and renew the sessions and leases that the commands refer to.
-//  2. Fire the timers that are due, and drain the backlog as far as the budget allows.
-//  3. Execute the commands. A rejected command does not affect the others (HF-7.6).
-//
-// The caller must have validated names, modes and ranges, and must not pass a batch whose Version
-// exceeds lockcmd.MaxSemanticsVersion.
-func (t *Table) Apply(b lockcmd.Batch) lockcmd.Effects {
+func (t *engine) Apply(b lockcmd.Batch) lockcmd.Effects {
 	admissionBefore := t.state.Admission
 	t.state.At = lockcmd.Index{Entry: b.Index}
 	t.budget = t.state.Tuning.BatchWork
@@ -113,7 +106,7 @@ func (t *Table) Apply(b lockcmd.Batch) lockcmd.Effects {
 
 // resultBuffer returns a reused slice of n results. Apply clears each one just before filling it
 // in.
-func (t *Table) resultBuffer(n int) []lockcmd.Result {
+func (t *engine) resultBuffer(n int) []lockcmd.Result {
 	if cap(t.results) < n {
 		t.results = make([]lockcmd.Result, n)
 	}
@@ -123,7 +116,7 @@ func (t *Table) resultBuffer(n int) []lockcmd.Result {
 
 // finalizeResult updates the queue position and session deadline in the result, because the grants
 // and deadlock resolution that followed the command may have changed them.
-func (t *Table) finalizeResult() {
+func (t *engine) finalizeResult() {
 	if r := t.currentRequest; r != nil && !r.Dropped {
 		t.setQueued(r)
 	}
@@ -134,14 +127,14 @@ func (t *Table) finalizeResult() {
 	}
 }
 
-func (t *Table) succeed() { t.result.Outcome = lockcmd.Done }
+func (t *engine) succeed() { t.result.Outcome = lockcmd.Done }
 
-func (t *Table) reject(reason lockcmd.Rejection) {
+func (t *engine) reject(reason lockcmd.Rejection) {
 	t.result.Outcome, t.result.Rejection = lockcmd.Rejected, reason
 }
 
 // bootstrap sets the cluster's identity and its first token. Later Bootstrap commands have no effect.
-func (t *Table) bootstrap(c *lockcmd.Bootstrap) {
+func (t *engine) bootstrap(c *lockcmd.Bootstrap) {
 	if t.state.Globals.ClusterID == "" {
 		t.state.Globals.ClusterID = strings.Clone(c.ClusterID)
 		t.state.Globals.SessionKey = c.SessionKey
@@ -150,49 +143,38 @@ func (t *Table) bootstrap(c *lockcmd.Bootstrap) {
 	t.succeed()
 }
 
-func (t *Table) emit(e lockcmd.Event) {
+func (t *engine) emit(e lockcmd.Event) {
 	t.state.Meter.Add(state.EventSteps + len(e.Claims) + len(e.Cycle))
 	e.At = t.state.At
 	e.Before, t.converted = t.converted, nil
 	t.events = append(t.events, e)
 }
 
-// ClusterID returns the cluster's ID, or "" before Bootstrap.
-func (t *Table) ClusterID() string { return t.state.Globals.ClusterID }
+func (t *engine) ClusterID() string { return t.state.Globals.ClusterID }
 
-// Epoch returns the epoch of the last recovery, or 0.
-func (t *Table) Epoch() uint32 { return t.state.Globals.Epoch }
+func (t *engine) Epoch() uint32 { return t.state.Globals.Epoch }
 
-// Time returns the cluster time of the last batch.
-func (t *Table) Time() lockcmd.Millis { return t.state.Globals.Time }
+func (t *engine) Time() lockcmd.Millis { return t.state.Globals.Time }
 
-// Index returns the Raft index of the last batch.
-func (t *Table) Index() uint64 { return t.state.Globals.Index }
+func (t *engine) Index() uint64 { return t.state.Globals.Index }
 
-// SemanticsVersion returns the active semantics version.
-func (t *Table) SemanticsVersion() uint32 { return t.state.Globals.Version }
+func (t *engine) SemanticsVersion() uint32 { return t.state.Globals.Version }
 
-// AdmissionState returns the current policy and API tokens.
-func (t *Table) AdmissionState() *lockcmd.AdmissionState { return t.state.Admission }
+func (t *engine) AdmissionState() *lockcmd.AdmissionState { return t.state.Admission }
 
-// Hash returns the state hash, which replicas compare to detect divergence (HF-10.5). It is the sum
-// of the xxHash of every record. Hash rehashes recently modified entities, so it needs the same
-// exclusive access as Apply.
-func (t *Table) Hash() uint64 {
+func (t *engine) Hash() uint64 {
 	t.state.Store.FlushDirty(0)
 	return t.state.Store.Hash
 }
 
-// Usage returns the usage of a namespace or principal.
-func (t *Table) Usage(scope lockcmd.QuotaScope, name string) lockcmd.Usage {
+func (t *engine) Usage(scope lockcmd.QuotaScope, name string) lockcmd.Usage {
 	if a := t.state.Accounts[scope][name]; a != nil {
 		return a.Usage
 	}
 	return lockcmd.Usage{}
 }
 
-// Status returns the table's counters and settings.
-func (t *Table) Status() Status {
+func (t *engine) Status() Status {
 	sessions := 0
 	for _, a := range t.state.Accounts[lockcmd.PrincipalScope] {
 		sessions += int(a.Sessions)
@@ -225,14 +207,14 @@ type Status struct {
 }
 
 // require reports whether a check has passed. Otherwise it makes the rejection the result of the current command.
-func (t *Table) require(no *admit.Rejection) bool {
+func (t *engine) require(no *admit.Rejection) bool {
 	if no != nil {
 		t.rejectWith(no)
 	}
 	return no == nil
 }
 
-func (t *Table) rejectWith(no *admit.Rejection) {
+func (t *engine) rejectWith(no *admit.Rejection) {
 	t.reject(no.Reason)
 	r := t.result
 	r.Cause, r.Name, r.Limit, r.Quota, r.Namespace = no.Cause, no.Name, no.Limit, no.Quota, cmp.Or(no.Namespace, r.Namespace)

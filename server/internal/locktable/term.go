@@ -24,7 +24,7 @@ import (
 
 // activateVersion lets the entry that begins a term activate its own version, so that no grant can come between
 // the activation and the new floor.
-func (t *Table) activateVersion(b *lockcmd.Batch) {
+func (t *engine) activateVersion(b *lockcmd.Batch) {
 	if b.Version > t.state.Globals.Version && slices.ContainsFunc(b.Commands, isBeginTerm) {
 		t.state.Globals.Version = b.Version
 	}
@@ -36,7 +36,7 @@ func isBeginTerm(c lockcmd.Command) bool {
 }
 
 // beginTerm runs before the timers and the backlog of its batch, because they can make grants.
-func (t *Table) beginTerm(c *lockcmd.BeginTerm) {
+func (t *engine) beginTerm(c *lockcmd.BeginTerm) {
 	g := &t.state.Globals
 	if c.TokenFloor <= maxTokenFloor {
 		g.TokenCounter = max(g.TokenCounter, t.onTokenScale(c.TokenFloor))
@@ -49,7 +49,7 @@ func (t *Table) beginTerm(c *lockcmd.BeginTerm) {
 }
 
 // skipSessions raises the session counter to floor. Terms without a new session share one range.
-func (t *Table) skipSessions(floor uint64) {
+func (t *engine) skipSessions(floor uint64) {
 	g, skipped := &t.state.Globals, t.state.Globals.Term.Skipped[:]
 	if floor <= g.SessionsOpened {
 		return
@@ -63,7 +63,7 @@ func (t *Table) skipSessions(floor uint64) {
 
 // examineUnknownSession starts a grace period if id proves that the table is behind its own past. The proof uses
 // up the ranges, so that the client cannot prolong the grace period by repeating it.
-func (t *Table) examineUnknownSession(id lockcmd.SessionID) {
+func (t *engine) examineUnknownSession(id lockcmd.SessionID) {
 	term := &t.state.Globals.Term
 	if t.state.BatchVersion < lockcmd.Version2 || term.Guesses >= state.ProofMargin {
 		return
@@ -82,7 +82,7 @@ func (t *Table) examineUnknownSession(id lockcmd.SessionID) {
 
 // distanceIntoUnissued returns how far the number of a session is from the nearest end of a range that the table
 // has skipped or not reached, counting from 1. It returns 0 if the table may have issued the ID.
-func (t *Table) distanceIntoUnissued(id lockcmd.SessionID) uint64 {
+func (t *engine) distanceIntoUnissued(id lockcmd.SessionID) uint64 {
 	n := t.sessionNumber(id)
 	if n > t.state.Globals.SessionsOpened {
 		return n - t.state.Globals.SessionsOpened
@@ -95,7 +95,6 @@ func (t *Table) distanceIntoUnissued(id lockcmd.SessionID) uint64 {
 	return 0
 }
 
-// MayProveRevert reports whether a command in this unknown session could prove a revert.
-func (t *Table) MayProveRevert(id lockcmd.SessionID) bool {
+func (t *engine) MayProveRevert(id lockcmd.SessionID) bool {
 	return t.state.Globals.Version >= lockcmd.Version2 && t.distanceIntoUnissued(id) != 0
 }

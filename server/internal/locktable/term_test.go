@@ -11,7 +11,7 @@ import (
 const microsPerDay = 86_400_000_000
 
 // termTable is a table with a session key, whose terms start at a number of days after the year 2027 began.
-type termTable struct{ *locktable.Table }
+type termTable struct{ locktable.Table }
 
 func newTermTable(key uint64) termTable {
 	table := termTable{locktable.New()}

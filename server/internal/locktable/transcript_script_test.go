@@ -17,8 +17,8 @@ type script struct {
 
 	mode    runMode
 	tuning  lockcmd.Tuning
-	table   *locktable.Table // nil until the first entry
-	replica *locktable.Table // applies the same entries and must have the same hash
+	table   locktable.Table // nil until the first entry
+	replica locktable.Table // applies the same entries and must have the same hash
 
 	clock      lockcmd.Millis // stamp of the next entry
 	index      uint64         // index of the last entry
@@ -213,7 +213,7 @@ func (s *script) stamp(in *inputLine) (lockcmd.Millis, error) {
 }
 
 // ensureTable returns the table, creating and bootstrapping it on first use.
-func (s *script) ensureTable() *locktable.Table {
+func (s *script) ensureTable() locktable.Table {
 	if s.table == nil {
 		s.table, s.replica = s.mode.make(s.tuning), s.mode.make(s.tuning)
 		boot := []lockcmd.Command{&lockcmd.Bootstrap{ClusterID: "transcript", TokenFloor: s.tokenFloor}}

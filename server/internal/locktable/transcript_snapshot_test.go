@@ -14,7 +14,7 @@ import (
 // open across each entry and checks that it still has the earlier state.
 type snapshotMode struct {
 	tuning lockcmd.Tuning
-	open   map[*locktable.Table]pending
+	open   map[locktable.Table]pending
 }
 
 type pending struct {
@@ -22,12 +22,12 @@ type pending struct {
 	hash     uint64
 }
 
-func (k *snapshotMode) make(tuning lockcmd.Tuning) *locktable.Table {
-	k.tuning, k.open = tuning, map[*locktable.Table]pending{}
+func (k *snapshotMode) make(tuning lockcmd.Tuning) locktable.Table {
+	k.tuning, k.open = tuning, map[locktable.Table]pending{}
 	return locktable.NewWithTuning(tuning)
 }
 
-func (k *snapshotMode) afterEntry(t *locktable.Table) (*locktable.Table, error) {
+func (k *snapshotMode) afterEntry(t locktable.Table) (locktable.Table, error) {
 	if err := invariant.Check(t); err != nil {
 		return t, err
 	}
@@ -52,7 +52,7 @@ func (k *snapshotMode) afterEntry(t *locktable.Table) (*locktable.Table, error) 
 	return back, invariant.Check(back)
 }
 
-func (k *snapshotMode) restore(s locktable.Snapshot) (*locktable.Table, error) {
+func (k *snapshotMode) restore(s locktable.Snapshot) (locktable.Table, error) {
 	hash, more, err := s.Hash()
 	for more {
 		hash, more, err = s.Hash()

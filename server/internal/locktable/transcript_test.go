@@ -113,16 +113,16 @@ func (c transcript) run(t *testing.T, path string, mode runMode, rewritten *stri
 
 // runMode creates a script's tables, and checks or replaces the table after each entry.
 type runMode interface {
-	make(lockcmd.Tuning) *locktable.Table
-	afterEntry(*locktable.Table) (*locktable.Table, error)
+	make(lockcmd.Tuning) locktable.Table
+	afterEntry(locktable.Table) (locktable.Table, error)
 }
 
 type directMode struct{}
 
-func (*directMode) make(tuning lockcmd.Tuning) *locktable.Table {
+func (*directMode) make(tuning lockcmd.Tuning) locktable.Table {
 	return locktable.NewWithTuning(tuning)
 }
 
-func (*directMode) afterEntry(t *locktable.Table) (*locktable.Table, error) {
+func (*directMode) afterEntry(t locktable.Table) (locktable.Table, error) {
 	return t, invariant.Check(t)
 }

@@ -20,9 +20,7 @@ import (
 // Version 0 only replays. No client is served in it. The files v0*.go have the old rules and encoding, and every
 // other place that differs contains "V0". TestV0ReproducesRecordedStates compares them with the real commit.
 
-// DetectV0 switches a new table to version 0 if the commands, which the caller is about to apply, have a Bootstrap
-// of 9e9b5447.
-func (t *Table) DetectV0(commands []lockcmd.Command) {
+func (t *engine) DetectV0(commands []lockcmd.Command) {
 	if t.state.Globals.ClusterID == "" && slices.ContainsFunc(commands, func(c lockcmd.Command) bool {
 		first, ok := c.(*lockcmd.Bootstrap)
 		return ok && first.TokenFloor == 0
@@ -31,8 +29,7 @@ func (t *Table) DetectV0(commands []lockcmd.Command) {
 	}
 }
 
-// Migration returns the command that ends version 0, or nil if the table has another version.
-func (t *Table) Migration() *lockcmd.SetSemantics {
+func (t *engine) Migration() *lockcmd.SetSemantics {
 	if !t.state.IsV0() {
 		return nil
 	}
@@ -40,7 +37,7 @@ func (t *Table) Migration() *lockcmd.SetSemantics {
 }
 
 // leaveV0 converts the table to version 1. Its result depends only on the encoded state.
-func (t *Table) leaveV0() {
+func (t *engine) leaveV0() {
 	t.budget = math.MaxInt32
 	t.drainBacklog() // a restore cannot tell the namespaces of its completed items
 	for e := range t.state.Store.All {
@@ -71,7 +68,7 @@ func (t *Table) leaveV0() {
 }
 
 // countV0 adds an entity to the derived counts that differ in version 0 if sign is +1, and removes it if sign is -1.
-func (t *Table) countV0(e state.Entity, sign int64) {
+func (t *engine) countV0(e state.Entity, sign int64) {
 	switch e := e.(type) {
 	case *state.Grant:
 		e.Session().Tenant.ChargeBytes(sign * e.Bytes())
@@ -96,10 +93,10 @@ func (t *Table) countV0(e state.Entity, sign int64) {
 
 // hasV0Tokens reports whether epochs map to tokens as in 9e9b5447. A cluster that has issued such tokens keeps that
 // scale for good, because its tokens would otherwise fall.
-func (t *Table) hasV0Tokens() bool { return lockcmd.IsV0Token(t.state.Globals.TokenCounter) }
+func (t *engine) hasV0Tokens() bool { return lockcmd.IsV0Token(t.state.Globals.TokenCounter) }
 
 // onTokenScale converts a Unix time in microseconds to a token floor on the scale of this table.
-func (t *Table) onTokenScale(now uint64) uint64 {
+func (t *engine) onTokenScale(now uint64) uint64 {
 	if !t.hasV0Tokens() || now < state.MinTokenFloor {
 		return now
 	}
@@ -108,7 +105,7 @@ func (t *Table) onTokenScale(now uint64) uint64 {
 }
 
 // tokenTime is the inverse of onTokenScale for the token counter.
-func (t *Table) tokenTime() int64 {
+func (t *engine) tokenTime() int64 {
 	counter := int64(t.state.Globals.TokenCounter)
 	if !t.hasV0Tokens() {
 		return counter
@@ -116,17 +113,14 @@ func (t *Table) tokenTime() int64 {
 	return (lockcmd.EpochOrigin+counter>>lockcmd.EpochShiftV0)*lockcmd.TokensPerEpoch + min(counter%(1<<lockcmd.EpochShiftV0), lockcmd.TokensPerEpoch-1)
 }
 
-// FirstTokenOf is lockcmd.FirstToken on the scale of this table.
-func (t *Table) FirstTokenOf(epoch uint32) lockcmd.Token {
+func (t *engine) FirstTokenOf(epoch uint32) lockcmd.Token {
 	if t.hasV0Tokens() {
 		return lockcmd.Token(lockcmd.FirstV0Token(epoch))
 	}
 	return lockcmd.FirstToken(epoch)
 }
 
-// AssumeV0Recovery raises the token counter of a table that is about to be recovered to where 9e9b5447 would have
-// started an epoch.
-func (t *Table) AssumeV0Recovery(epoch uint32) {
+func (t *engine) AssumeV0Recovery(epoch uint32) {
 	t.state.Store.Touch(t.state.Globals.Header())
 	t.state.Globals.TokenCounter = max(t.state.Globals.TokenCounter, lockcmd.FirstV0Token(epoch))
 }

@@ -17,7 +17,7 @@ import (
 // The rules of semantics version 0 that need more than a condition; see v0.go. They must never change.
 
 // admitDeferredV0 examines each deferred request once per batch.
-func (t *Table) admitDeferredV0() {
+func (t *engine) admitDeferredV0() {
 	due := slices.DeleteFunc(t.state.NamespacesByName(), func(ns *state.Namespace) bool { return len(ns.Declarations.Deferred) == 0 })
 	for _, ns := range due {
 		t.examineDeferred(ns, lockcmd.Index{}, true)
@@ -30,7 +30,7 @@ func (t *Table) admitDeferredV0() {
 }
 
 // limitResultsV0 evicts one result for each limit, whatever its size.
-func (t *Table) limitResultsV0(s *state.Session) {
+func (t *engine) limitResultsV0(s *state.Session) {
 	if s.Dedup.Len > uint32(t.state.Tuning.DedupEntries) {
 		t.evictOldestEntry(s)
 		return
@@ -43,7 +43,7 @@ func (t *Table) limitResultsV0(s *state.Session) {
 }
 
 // setPlacementV0 imports and drops all tombstones at once, and orders Lapsed before Revoking.
-func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
+func (t *engine) setPlacementV0(c *lockcmd.SetPlacement) {
 	next, previous := c.Placement, t.Placement(c.Placement.Namespace)
 	if !next.After(lockcmd.Placement{Generation: previous.Generation, State: state.SwapStateV0(previous.State)}) {
 		t.succeed()
@@ -101,7 +101,7 @@ func (t *Table) setPlacementV0(c *lockcmd.SetPlacement) {
 	t.reviewAndServe(namespace)
 }
 
-func (t *Table) fitsInExportV0(namespace string) bool {
+func (t *engine) fitsInExportV0(namespace string) bool {
 	const maxTombstones, maxBytes = 1000, 256 << 10
 	count, size := 0, 0
 	for ts := range t.tombstonesToExport(namespace, 0) {
@@ -115,7 +115,7 @@ func (t *Table) fitsInExportV0(namespace string) bool {
 const accessWithdrawnV0 = "permission denied: the policy no longer allows this request"
 
 // inV0 returns text in version 0, and otherwise "".
-func (t *Table) inV0(text string) string {
+func (t *engine) inV0(text string) string {
 	if t.state.IsV0() {
 		return text
 	}
@@ -173,7 +173,7 @@ func decodeExportV0(export []byte) (settings []byte, tombstones []*state.Tombsto
 // ConvertExportV0 converts a namespace's export of version 0 to its settings and one page of tombstones.
 func ConvertExportV0(namespace string, export []byte) (settings []byte, page TombstonePage) {
 	settings, tombstones := decodeExportV0(export)
-	t := New()
+	t := New().(*engine)
 	for _, ts := range tombstones {
 		t.addImportedTombstone(ts)
 	}

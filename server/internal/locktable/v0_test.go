@@ -104,7 +104,7 @@ func check(t *testing.T, err error) {
 }
 
 // replay applies steps, and fails unless each leads to the state that 9e9b5447 had.
-func replay(t *testing.T, table *locktable.Table, steps []recordedStep) {
+func replay(t *testing.T, table locktable.Table, steps []recordedStep) {
 	t.Helper()
 	for _, step := range steps {
 		entry, err := logcodec.Decode(step.frame)
@@ -121,7 +121,7 @@ func replay(t *testing.T, table *locktable.Table, steps []recordedStep) {
 	}
 }
 
-func (r *recording) restore(t *testing.T, snapshot []byte) *locktable.Table {
+func (r *recording) restore(t *testing.T, snapshot []byte) locktable.Table {
 	t.Helper()
 	table, err := locktable.RestoreStored(r.tuning, bytes.NewReader(snapshot))
 	check(t, err)
@@ -129,7 +129,7 @@ func (r *recording) restore(t *testing.T, snapshot []byte) *locktable.Table {
 }
 
 // migrate ends version 0, lets ten minutes pass, and returns the hashes and step counts on the way.
-func migrate(t *testing.T, table *locktable.Table) (trace []string) {
+func migrate(t *testing.T, table locktable.Table) (trace []string) {
 	t.Helper()
 	commands := []lockcmd.Command{table.Migration()}
 	for _, pause := range []lockcmd.Millis{0, 0, 100, 5_000, 600_000} {
@@ -166,7 +166,7 @@ func TestV0ReproducesRecordedStates(t *testing.T) {
 				written, err := table.Snapshot().ReadAll()
 				check(t, err)
 				want := fmt.Sprint(migrate(t, table))
-				for _, other := range []*locktable.Table{r.restore(t, step.snapshot), r.restore(t, written)} {
+				for _, other := range []locktable.Table{r.restore(t, step.snapshot), r.restore(t, written)} {
 					if got := fmt.Sprint(migrate(t, other)); got != want {
 						t.Fatalf("migration of a snapshot at %d gives %s, and that of the replayed log %s", step.index, got, want)
 					}

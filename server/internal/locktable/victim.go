@@ -11,7 +11,7 @@ import (
 
 // resolveDeadlock breaks one deadlock and reports whether it found one (HF-8.2, HF-27.7). If the search
 // runs out of steps, it aborts the suspects instead, as InnoDB does (HF-8.7).
-func (t *Table) resolveDeadlock(ns *state.Namespace) bool {
+func (t *engine) resolveDeadlock(ns *state.Namespace) bool {
 	if len(ns.Suspects) == 0 && len(ns.PermitSuspects) == 0 {
 		return false
 	}
@@ -34,7 +34,7 @@ func (t *Table) resolveDeadlock(ns *state.Namespace) bool {
 // resolveRemainingDeadlocks handles the namespaces in which an expiry may have closed a cycle but
 // which the backlog did not reach within its budget. Deadlock resolution is never deferred
 // (HF-8.2).
-func (t *Table) resolveRemainingDeadlocks() {
+func (t *engine) resolveRemainingDeadlocks() {
 	namespaces := t.takeSuspectNamespaces()
 	slices.SortFunc(namespaces, func(a, b *state.Namespace) int { return strings.Compare(a.Name, b.Name) })
 	for _, ns := range namespaces {
@@ -46,7 +46,7 @@ func (t *Table) resolveRemainingDeadlocks() {
 }
 
 // takeSuspectNamespaces empties State.SuspectNamespaces, and returns those that still have suspects.
-func (t *Table) takeSuspectNamespaces() []*state.Namespace {
+func (t *engine) takeSuspectNamespaces() []*state.Namespace {
 	namespaces := slices.DeleteFunc(t.state.SuspectNamespaces, func(ns *state.Namespace) bool {
 		ns.IsSuspect = false
 		return len(ns.Suspects) == 0
@@ -56,7 +56,7 @@ func (t *Table) takeSuspectNamespaces() []*state.Namespace {
 }
 
 // abortSuspects aborts every request that gives a suspect an edge, which breaks all deadlocks.
-func (t *Table) abortSuspects(ns *state.Namespace) {
+func (t *engine) abortSuspects(ns *state.Namespace) {
 	suspects := slices.Concat(ns.Suspects, ns.PermitSuspects)
 	ns.Suspects, ns.PermitSuspects, ns.Cycles = nil, nil, state.CycleFamily{}
 	for _, o := range suspects {
@@ -73,7 +73,7 @@ func (t *Table) abortSuspects(ns *state.Namespace) {
 }
 
 // finishReorder handles the effects of a successful tryReorder. behind is w's former successor.
-func (t *Table) finishReorder(w, behind *state.Request, steps []lockcmd.CycleStep) {
+func (t *engine) finishReorder(w, behind *state.Request, steps []lockcmd.CycleStep) {
 	t.state.Store.Touch(w.Header())
 	t.countOvertakes(w, behind)
 	w.NS.WokenRequests = append(w.NS.WokenRequests, w)
@@ -84,7 +84,7 @@ func (t *Table) finishReorder(w, behind *state.Request, steps []lockcmd.CycleSte
 
 // moveAhead performs the moves of movesAheadOfStuck. If it runs out of steps, the owners stay stuck, and
 // the next search aborts the suspects.
-func (t *Table) moveAhead(moved []*state.Request, target *state.Request) {
+func (t *engine) moveAhead(moved []*state.Request, target *state.Request) {
 	for _, r := range slices.Backward(moved) {
 		t.state.Dequeue(r)
 		t.state.InsertAfter(r, target.Order.Prev)
@@ -97,7 +97,7 @@ func (t *Table) moveAhead(moved []*state.Request, target *state.Request) {
 
 // abortRequest gives a deadlock victim its outcome and applies its deadlock action (HF-8.4). steps is
 // nil if the search was interrupted.
-func (t *Table) abortRequest(victim *state.Request, steps []lockcmd.CycleStep) {
+func (t *engine) abortRequest(victim *state.Request, steps []lockcmd.CycleStep) {
 	ended := lockcmd.SearchLimit
 	if steps != nil {
 		ended = lockcmd.NotEnded
@@ -114,7 +114,7 @@ func (t *Table) abortRequest(victim *state.Request, steps []lockcmd.CycleStep) {
 
 // releaseOwner cancels the remaining waits of a victim's owner and schedules the end of its grants
 // (HF-8.4).
-func (t *Table) releaseOwner(o *state.Owner) {
+func (t *engine) releaseOwner(o *state.Owner) {
 	for _, r := range slices.Clone(o.Requests) {
 		t.abortWait(r, lockcmd.Cancelled, lockcmd.VictimReleased, "")
 		t.finishAborted(r)
@@ -133,7 +133,7 @@ func (t *Table) releaseOwner(o *state.Owner) {
 
 // releaseParents ends a deadlock victim's parents in its own session (HF-8.4). Their waiting conversions
 // are cancelled immediately, because one of them may be the command that is being applied.
-func (t *Table) releaseParents(victim *state.Request) {
+func (t *engine) releaseParents(victim *state.Request) {
 	for g := range t.state.LiveGrants(victim.Parents) {
 		if g.Session() != victim.Session {
 			continue
@@ -151,7 +151,7 @@ func (t *Table) releaseParents(victim *state.Request) {
 }
 
 // nextGrantOfOwner returns the oldest grant that an state.ItemEndOwner has yet to end, or nil.
-func (t *Table) nextGrantOfOwner(item *state.BacklogItem) *state.Grant {
+func (t *engine) nextGrantOfOwner(item *state.BacklogItem) *state.Grant {
 	s := t.state.Sessions[item.SessionID]
 	if s == nil {
 		return nil
@@ -172,7 +172,7 @@ const (
 )
 
 // reportDeadlock stores a report of a resolved deadlock and emits its event (HF-8.5).
-func (t *Table) reportDeadlock(ns *state.Namespace, steps []lockcmd.CycleStep, victim lockcmd.Index) {
+func (t *engine) reportDeadlock(ns *state.Namespace, steps []lockcmd.CycleStep, victim lockcmd.Index) {
 	d := &state.DeadlockReport{Namespace: ns.Name, At: t.state.At, Time: t.state.Globals.Time, Cycle: steps, Victim: victim}
 	if t.state.Reports.Len() > 0 {
 		d.Seq = t.state.Reports.All()[t.state.Reports.Len()-1].Seq + 1
@@ -191,7 +191,7 @@ func (t *Table) reportDeadlock(ns *state.Namespace, steps []lockcmd.CycleStep, v
 
 // reportToDiscard returns the position of the oldest report of the namespace that uses most of the exceeded limit, so
 // that one team's deadlocks do not displace those of the others. It never selects the newest, which has the highest seq.
-func (t *Table) reportToDiscard() (at int) {
+func (t *engine) reportToDiscard() (at int) {
 	if t.state.BatchVersion < lockcmd.Version3 {
 		return 0
 	}

@@ -12,7 +12,7 @@ import (
 
 // abortWait removes a waiter from the queues and fixes its outcome. The request stays in the state
 // until finishAborted delivers that outcome, possibly from the backlog (HF-2.3, HF-2.3a).
-func (t *Table) abortWait(r *state.Request, outcome lockcmd.Outcome, ended lockcmd.EndReason, detail string) {
+func (t *engine) abortWait(r *state.Request, outcome lockcmd.Outcome, ended lockcmd.EndReason, detail string) {
 	t.state.Store.Touch(r.Header())
 	t.state.WakeBehind(r)
 	t.state.DetachWait(r)
@@ -23,7 +23,7 @@ func (t *Table) abortWait(r *state.Request, outcome lockcmd.Outcome, ended lockc
 
 // failWait aborts a waiter with the error that the cause describes (HF-4.15). The backlog delivers the outcome,
 // unless the current command needs it as its result.
-func (t *Table) failWait(r *state.Request, cause *lockcmd.Cause) {
+func (t *engine) failWait(r *state.Request, cause *lockcmd.Cause) {
 	t.abortWait(r, lockcmd.Revoked, lockcmd.NotEnded, "")
 	r.Cause = cause
 	if r == t.currentRequest {
@@ -34,7 +34,7 @@ func (t *Table) failWait(r *state.Request, cause *lockcmd.Cause) {
 }
 
 // failChildren fails the waiters that require a grant which has ended, in order of arrival (HF-5.6).
-func (t *Table) failChildren(ns *state.Namespace, parent lockcmd.GrantID) {
+func (t *engine) failChildren(ns *state.Namespace, parent lockcmd.GrantID) {
 	if len(ns.Children) == 0 || t.state.BatchVersion < lockcmd.Version4 {
 		return
 	}
@@ -46,13 +46,13 @@ func (t *Table) failChildren(ns *state.Namespace, parent lockcmd.GrantID) {
 }
 
 // finishAborted delivers the outcome that abortWait recorded.
-func (t *Table) finishAborted(r *state.Request) {
+func (t *engine) finishAborted(r *state.Request) {
 	t.finishWait(r, lockcmd.Result{Outcome: r.AbortOutcome, Ended: r.Ended, Detail: r.Detail, Cause: r.Cause})
 }
 
 // finishAbortedNow delivers an aborted request's outcome as the result of the current command. The
 // backlog will skip the request, so the waiters behind it are granted here.
-func (t *Table) finishAbortedNow(r *state.Request) {
+func (t *engine) finishAbortedNow(r *state.Request) {
 	t.currentRequest = r
 	t.finishAborted(r)
 	t.currentRequest = nil
@@ -61,7 +61,7 @@ func (t *Table) finishAbortedNow(r *state.Request) {
 
 // finishWait deletes a detached request, caches its final result and emits its only lockcmd.EventOutcome
 // (HF-4.2).
-func (t *Table) finishWait(r *state.Request, final lockcmd.Result) {
+func (t *engine) finishWait(r *state.Request, final lockcmd.Result) {
 	s := r.Session
 	if r.ID != 0 {
 		delete(s.WaitsByID, r.ID)
@@ -101,7 +101,7 @@ func (t *Table) finishWait(r *state.Request, final lockcmd.Result) {
 // grantWaiter completes a grantable request with an upgrade, a re-entry or a new grant (HF-4.3,
 // HF-5.1, HF-5.2). It does not mark the owner as a suspect itself, because the waiters that the
 // grant blocks were already waiting for the request.
-func (t *Table) grantWaiter(r *state.Request) {
+func (t *engine) grantWaiter(r *state.Request) {
 	t.state.Store.Touch(r.Header())
 	o := r.Owner
 	var final lockcmd.Result
@@ -118,7 +118,7 @@ func (t *Table) grantWaiter(r *state.Request) {
 	o.RemoveIfIdle()
 }
 
-func (t *Table) grantQueuedAcquire(r *state.Request) lockcmd.Result {
+func (t *engine) grantQueuedAcquire(r *state.Request) lockcmd.Result {
 	named, cause := r.Named, admit.LostParent(t.state, r) // the backlog may not have removed it yet
 	if cause == nil && r.SlotLimits != nil {
 		named, cause = admit.AssignSlots(r.NS, r.Named, r.SlotLimits)
@@ -153,7 +153,7 @@ func (t *Table) grantQueuedAcquire(r *state.Request) lockcmd.Result {
 }
 
 // refuseTry sets the outcome of a new request that is not grantable and may not wait.
-func (t *Table) refuseTry(r *state.Request) {
+func (t *engine) refuseTry(r *state.Request) {
 	cause, detail, taken := conflict.SuspensionCause(r)
 	if taken && r.IsSuspended() && !r.IsDeferred() { // report the other client as the blocker
 		t.state.Dequeue(r)
@@ -175,7 +175,7 @@ func (t *Table) refuseTry(r *state.Request) {
 }
 
 // expireWait aborts a waiter that has reached its wait limit.
-func (t *Table) expireWait(r *state.Request) {
+func (t *engine) expireWait(r *state.Request) {
 	cause, detail, _ := conflict.SuspensionCause(r)
 	outcome := lockcmd.WaitLimitReached
 	if cause != nil {
@@ -187,18 +187,18 @@ func (t *Table) expireWait(r *state.Request) {
 
 // setBlockers adds a request's position and blockers to the result. If that takes too many steps, the result
 // has only the blockers that were found until then.
-func (t *Table) setBlockers(r *state.Request) {
+func (t *engine) setBlockers(r *state.Request) {
 	found := conflict.Blockage{Position: 1}
 	t.describe(func() { conflict.FindBlockers(r, &found) })
 	t.result.Position, t.result.Blockers, t.result.BlockersTotal = found.Position, found.Blockers, max(found.Total, len(found.Blockers))
 }
 
-func (t *Table) newBlocking(r *state.Request, g *state.Grant, l *state.Lock) *lockcmd.Blocking {
+func (t *engine) newBlocking(r *state.Request, g *state.Grant, l *state.Lock) *lockcmd.Blocking {
 	return &lockcmd.Blocking{Name: l.Name, Holder: g.Holder(t.allocClaims(g.NamedClaims)), Requests: 1, Time: conflict.TimeBlockedBy(r, g)}
 }
 
 // describeQueued returns Event.Blocking and Event.QueueLength for a request that starts to wait.
-func (t *Table) describeQueued(r *state.Request) (_ *lockcmd.Blocking, queueLength int) {
+func (t *engine) describeQueued(r *state.Request) (_ *lockcmd.Blocking, queueLength int) {
 	if g, l := conflict.FirstBlockingGrant(r); g != nil {
 		return t.newBlocking(r, g, l), l.Queued
 	}
@@ -211,7 +211,7 @@ func (t *Table) describeQueued(r *state.Request) (_ *lockcmd.Blocking, queueLeng
 }
 
 // blockingOfFinished returns Event.Blocking for a request that has left the queue.
-func (t *Table) blockingOfFinished(r *state.Request, outcome lockcmd.Outcome) *lockcmd.Blocking {
+func (t *engine) blockingOfFinished(r *state.Request, outcome lockcmd.Outcome) *lockcmd.Blocking {
 	if outcome == lockcmd.Granted {
 		return nil
 	}
@@ -228,7 +228,7 @@ func (t *Table) blockingOfFinished(r *state.Request, outcome lockcmd.Outcome) *l
 
 // blockingOfEnding returns Event.Blocking for a grant that is about to drop its holds. Of several
 // locks with waiters, it reports the one with the most waiting time.
-func (t *Table) blockingOfEnding(g *state.Grant, named []lockcmd.Claim) (worst *lockcmd.Blocking) {
+func (t *engine) blockingOfEnding(g *state.Grant, named []lockcmd.Claim) (worst *lockcmd.Blocking) {
 	if t.state.WaiterCount == 0 {
 		return nil
 	}

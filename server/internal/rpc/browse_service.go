@@ -101,9 +101,9 @@ type scanRequest interface {
 }
 
 // scanStep is ScanChildren, whose selector is the parent, or scanMatches, whose selector is the query.
-type scanStep func(t *locktable.Table, namespace, selector string, roots []string, from string, limit int) ([]view.LockSummary, string)
+type scanStep func(t locktable.Table, namespace, selector string, roots []string, from string, limit int) ([]view.LockSummary, string)
 
-func scanMatches(t *locktable.Table, namespace, query string, roots []string, from string, limit int) ([]view.LockSummary, string) {
+func scanMatches(t locktable.Table, namespace, query string, roots []string, from string, limit int) ([]view.LockSummary, string) {
 	return view.ScanMatches(t, namespace, search.Matcher(query), roots, from, limit)
 }
 

@@ -55,7 +55,7 @@ func (s clusterService) GetStatus(ctx context.Context, _ *v1.GetStatusRequest) (
 // Status polls the members and returns this node's view of the cluster. It authorizes nothing.
 func (s *Services) Status(ctx context.Context) *v1.GetStatusResponse {
 	resp := &v1.GetStatusResponse{Cluster: s.router.ClusterRef()}
-	s.Node.View(func(t *locktable.Table) {
+	s.Node.View(func(t locktable.Table) {
 		status := t.Status()
 		resp.Stamp = protoconv.TableStamp(t)
 		resp.SemanticsVersion = status.SemanticsVersion

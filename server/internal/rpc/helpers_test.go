@@ -70,8 +70,8 @@ func newTestServices(node testNode) *Services { return New(testConfig(node)) }
 // panickingNode panics if a request gets past validation.
 type panickingNode struct{ router.Peers }
 
-func (panickingNode) View(func(*locktable.Table)) { panic("unexpected table read") }
-func (panickingNode) Announce()                   { panic("unexpected commit announcement") }
+func (panickingNode) View(func(locktable.Table)) { panic("unexpected table read") }
+func (panickingNode) Announce()                  { panic("unexpected commit announcement") }
 func (panickingNode) WaitApplied(context.Context, uint64) error {
 	panic("unexpected wait for an index")
 }
@@ -137,11 +137,11 @@ func runInBubble(t *testing.T, name string, test func(*testing.T)) {
 // tableNode serves stale reads from a real lock table.
 type tableNode struct {
 	panickingNode
-	table  *locktable.Table
+	table  locktable.Table
 	onView func()
 }
 
-func (n *tableNode) View(read func(*locktable.Table)) {
+func (n *tableNode) View(read func(locktable.Table)) {
 	n.onView()
 	read(n.table)
 }

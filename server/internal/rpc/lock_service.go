@@ -68,7 +68,7 @@ func (s lockService) routeOperation(ctx context.Context, op *v1.Operation) (*v1.
 // the local table can answer. Only a node that does not know the grant has to catch up first.
 func (s lockService) refuseCached(ctx context.Context, req *v1.ReleaseRequest) *v1.Error {
 	var cached, known bool
-	lookUp := func(t *locktable.Table) {
+	lookUp := func(t locktable.Table) {
 		cached, known = view.WasCached(t, lockcmd.SessionID(req.GetSessionId()), lockcmd.GrantID(req.GetGrantId()))
 	}
 	s.Node.View(lookUp)
@@ -228,7 +228,7 @@ func (s lockEventSender) sendInitial(context.Context) error { return s.sendHeart
 
 func (s lockEventSender) sendHeartbeat() error {
 	progress := &v1.WatchLocksResponse{Kind: v1.LockEventKind_LOCK_EVENT_KIND_PROGRESS, Cursor: s.sub.Cursor()}
-	s.Node.View(func(t *locktable.Table) { progress.Stamp = protoconv.TableStamp(t) })
+	s.Node.View(func(t locktable.Table) { progress.Stamp = protoconv.TableStamp(t) })
 	progress.Stamp.Index = s.sub.Index() // The subscription may lag far behind the table.
 	progress.Cluster = s.router.ClusterRef()
 	return s.stream.Send(progress)

@@ -36,8 +36,8 @@ const severeDelay = 5 * time.Second
 // uncommittingLeader has an empty lock table, and fails the commands that it is given with NO_QUORUM.
 type uncommittingLeader struct{ rpctest.Node }
 
-func (*uncommittingLeader) IsLeader() bool                   { return true }
-func (*uncommittingLeader) View(read func(*locktable.Table)) { read(locktable.New()) }
+func (*uncommittingLeader) IsLeader() bool                  { return true }
+func (*uncommittingLeader) View(read func(locktable.Table)) { read(locktable.New()) }
 
 func (*uncommittingLeader) Submit(context.Context, proposer.Batch) (proposer.Response, error) {
 	return proposer.Response{}, proposer.ErrNoQuorum

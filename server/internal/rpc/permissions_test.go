@@ -40,7 +40,7 @@ func newSecuredNode() *securedNode {
 	return n
 }
 
-func (n *securedNode) View(read func(*locktable.Table)) { read(n.Table) }
+func (n *securedNode) View(read func(locktable.Table)) { read(n.Table) }
 
 func (n *securedNode) WaitApplied(context.Context, uint64) error {
 	n.apply(n.lagging...)

@@ -16,7 +16,7 @@ import (
 
 // tableView is the lock table together with what the caller may see of it.
 type tableView struct {
-	*locktable.Table
+	locktable.Table
 	filter redact.Filter
 }
 
@@ -57,7 +57,7 @@ func (s *Services) beginRead(ctx context.Context, stale bool, need guard.Require
 func (s *Services) viewTable(ctx context.Context, need guard.Requirement, resp proto.Message, read func(*tableView)) error {
 	view := &tableView{filter: redact.Filter{Namespace: need.Namespace}}
 	var denied *v1.Error
-	s.Node.View(func(t *locktable.Table) { // The policy and the locks come from the same log position.
+	s.Node.View(func(t locktable.Table) { // The policy and the locks come from the same log position.
 		view.Table = t
 		view.filter.Access, denied = s.Guard.AuthorizeAt(ctx, t.AdmissionState(), need)
 		if denied == nil {

@@ -35,7 +35,7 @@ type memberNode struct {
 	hub    *watch.Hub
 
 	mu      sync.Mutex // guards the fields below
-	table   *locktable.Table
+	table   locktable.Table
 	changed chan struct{}
 }
 
@@ -76,7 +76,7 @@ func (n *memberNode) apply(commands ...lockcmd.Command) proposer.Response {
 	return proposer.Response{Index: effects.Index, Results: append([]lockcmd.Result{}, effects.Results...)}
 }
 
-func (n *memberNode) View(read func(*locktable.Table)) {
+func (n *memberNode) View(read func(locktable.Table)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	read(n.table)

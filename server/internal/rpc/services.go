@@ -30,7 +30,7 @@ import (
 type Node interface {
 	router.Node
 	// View calls read with the local lock table. No log entry is applied until read returns.
-	View(read func(*locktable.Table))
+	View(read func(locktable.Table))
 }
 
 // Members reports and changes the cluster's membership.
@@ -137,7 +137,7 @@ func New(config Config) *Services {
 	if config.Guard == nil {
 		config.Guard = guard.New(guard.Config{})
 	}
-	limits := ratelimit.New(config.Guard.Policy, func(read func(*locktable.Table)) { config.Node.View(read) })
+	limits := ratelimit.New(config.Guard.Policy, func(read func(locktable.Table)) { config.Node.View(read) })
 	s := &Services{
 		Config: config,
 		limits: limits,

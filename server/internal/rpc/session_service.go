@@ -155,7 +155,7 @@ func (s sessionEventSender) sendInitial(ctx context.Context) error {
 	var state *v1.EventsResponse
 	var err *v1.Error
 	mayProveRevert := false
-	s.Node.View(func(t *locktable.Table) {
+	s.Node.View(func(t locktable.Table) {
 		if owner, _, known := view.SessionOwner(t, s.id); known && owner != guard.Caller(ctx).Principal {
 			err = s.Guard.Deny(ctx, guard.Requirement{}, protoconv.ForeignSessionMessage(s.id))
 			return
@@ -184,7 +184,7 @@ func (s sessionEventSender) repeatReleaseRequests(ctx context.Context) error {
 	for after := lockcmd.GrantID(0); ; {
 		var page []lockcmd.GrantInfo
 		var stamp *v1.Stamp
-		s.Node.View(func(t *locktable.Table) { page, stamp = view.ReleaseRequests(t, s.id, after), protoconv.TableStamp(t) })
+		s.Node.View(func(t locktable.Table) { page, stamp = view.ReleaseRequests(t, s.id, after), protoconv.TableStamp(t) })
 		if len(page) == 0 {
 			return nil
 		}
@@ -233,7 +233,7 @@ func (s sessionEventSender) sendEvent(item *watch.Item, filter redact.Filter) er
 
 // readState returns the session's state, or nil if it is not open in the local table.
 func (s sessionEventSender) readState() (state *v1.EventsResponse) {
-	s.Node.View(func(t *locktable.Table) { state = protoconv.SessionState(t, s.id) })
+	s.Node.View(func(t locktable.Table) { state = protoconv.SessionState(t, s.id) })
 	return state
 }
 

@@ -47,10 +47,10 @@ func TestListSessionsPaging(t *testing.T) {
 // followerWithTable is a follower that supports linearizable reads of a real lock table.
 type followerWithTable struct {
 	rpctest.Node
-	table *locktable.Table
+	table locktable.Table
 }
 
-func (n *followerWithTable) View(read func(*locktable.Table)) { read(n.table) }
+func (n *followerWithTable) View(read func(locktable.Table)) { read(n.table) }
 
 func TestEventsStreamReportsWhyItEnded(t *testing.T) {
 	t.Parallel()

@@ -33,7 +33,7 @@ func TestNewLeaderClearsMemoryFullAfterTableShrinks(t *testing.T) {
 		waitFor(t, "ten memory check intervals", func() bool { return next.ClusterTime() > since+10*capacity.CheckInterval })
 
 		var sessions []view.SessionView
-		old.node.View(func(table *locktable.Table) { sessions, _ = view.SessionsOf(table, "", lockcmd.DefaultNamespace, 0, 1) })
+		old.node.View(func(table locktable.Table) { sessions, _ = view.SessionsOf(table, "", lockcmd.DefaultNamespace, 0, 1) })
 		if err := old.submit(t.Context(), &lockcmd.RevokeSession{Session: sessions[0].ID}); err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,7 @@ func TestMemoryPressurePreservesConfiguredLimits(t *testing.T) {
 		waitFor(t, "memory is full", s.MemoryFull)
 		percent.Store(10)
 		waitFor(t, "memory is no longer full", func() bool { return !s.MemoryFull() })
-		s.node.View(func(table *locktable.Table) {
+		s.node.View(func(table locktable.Table) {
 			if got := table.Status().Limits; got != want {
 				t.Errorf("limits = %+v, want %+v", got, want)
 			}
@@ -81,7 +81,7 @@ func TestLeaderReplicatesCapacity(t *testing.T) {
 			MemoryLimit: limit, MemoryInUse: func() float64 { return float64(percent.Load()) / 100 },
 		})
 		status := func() (status locktable.Status) {
-			s.node.View(func(table *locktable.Table) { status = table.Status() })
+			s.node.View(func(table locktable.Table) { status = table.Status() })
 			return status
 		}
 		waitFor(t, "a capacity", func() bool { return status().Capacity.Bytes > limit/3 })

@@ -36,15 +36,15 @@ func (s *Server) registerPortMetrics() {
 
 // sampleSuspectedDeadlocks counts the suspected deadlocks if out is the state of the leader (HF-8.8). It reads
 // each namespace in a separate view, so that Apply waits for at most one bounded search.
-func sampleSuspectedDeadlocks(readTable func(func(*locktable.Table)), out *metrics.State) {
+func sampleSuspectedDeadlocks(readTable func(func(locktable.Table)), out *metrics.State) {
 	if !out.Leader {
 		return
 	}
 	var namespaces []string
-	readTable(func(t *locktable.Table) { namespaces = view.NamespacesWithWaiters(t) })
+	readTable(func(t locktable.Table) { namespaces = view.NamespacesWithWaiters(t) })
 	for _, namespace := range namespaces {
 		var found []view.SuspectedDeadlock
-		readTable(func(t *locktable.Table) { found, _ = view.SuspectedDeadlocks(t, namespace) })
+		readTable(func(t locktable.Table) { found, _ = view.SuspectedDeadlocks(t, namespace) })
 		for _, d := range found {
 			if len(d.Sessions) == 1 {
 				out.SuspectedInOneSession++
@@ -86,7 +86,7 @@ func (s *Server) metricsState() metrics.State {
 	out.MemoryUsage = s.config.MemoryInUse()
 	sampleSuspectedDeadlocks(s.node.View, &out)
 	out.DataKeys, out.DataKeyAge = s.rotator.DataKeys()
-	s.node.View(func(t *locktable.Table) {
+	s.node.View(func(t locktable.Table) {
 		status := t.Status()
 		out.Sessions, out.Grants, out.Waiting = uint64(status.Sessions), uint64(status.Grants), uint64(status.Waiting)
 		out.MemoryFull, out.Freezes = status.MemoryFull, status.Freezes

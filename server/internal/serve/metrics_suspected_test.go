@@ -29,7 +29,7 @@ func TestOnlyTheLeaderCountsSuspectedDeadlocks(t *testing.T) {
 	table.Apply(lockcmd.Batch{Index: 2, Version: 1, Stamp: 10_000})
 	for leader, want := range map[bool][2]int{true: {2, 1}, false: {0, 0}} {
 		state := metrics.State{Leader: leader}
-		sampleSuspectedDeadlocks(func(read func(*locktable.Table)) { read(table) }, &state)
+		sampleSuspectedDeadlocks(func(read func(locktable.Table)) { read(table) }, &state)
 		if got := [2]int{state.SuspectedInOneSession, state.SuspectedBetweenSessions}; got != want {
 			t.Errorf("leader %t: got %v in one and in several sessions, want %v", leader, got, want)
 		}

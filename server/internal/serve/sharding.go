@@ -83,7 +83,7 @@ func (s *sharding) Diverged(ctx context.Context, evidence string) {
 func (s *sharding) startGrace(ctx context.Context, tokenFloor uint64) error {
 	command := &lockcmd.BeginTerm{TokenFloor: tokenFloor, GracePeriod: s.server.config.GracePeriod.Milliseconds(), StartGrace: lockcmd.GraceAfterRevert}
 	var version uint32
-	s.View(func(t *locktable.Table) { version = t.SemanticsVersion() })
+	s.View(func(t locktable.Table) { version = t.SemanticsVersion() })
 	if version < command.MinVersion() {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (s *sharding) startGrace(ctx context.Context, tokenFloor uint64) error {
 	return err
 }
 
-func (s *sharding) View(read func(*locktable.Table)) { s.server.node.View(read) }
+func (s *sharding) View(read func(locktable.Table)) { s.server.node.View(read) }
 
 func (s *sharding) IsLeader() bool { return s.server.IsLeader() }
 

@@ -46,7 +46,7 @@ func TestByteQuotasSurviveRestores(t *testing.T) {
 	}
 }
 
-func applyWithRestoredCopy(t *testing.T, table *locktable.Table, tuning lockcmd.Tuning, b lockcmd.Batch) lockcmd.Effects {
+func applyWithRestoredCopy(t *testing.T, table locktable.Table, tuning lockcmd.Tuning, b lockcmd.Batch) lockcmd.Effects {
 	t.Helper()
 	restored, err := snapshotAndRestore(table, tuning)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // pair applies the same batches to a lock table and to the reference model.
 type pair struct {
 	tuning   lockcmd.Tuning
-	table    *locktable.Table
+	table    locktable.Table
 	model    *model.Table
 	records  records
 	backlog  bool // the last batch left a backlog
@@ -206,7 +206,7 @@ func lineDiff(got, want string) string {
 	return b.String()
 }
 
-func snapshotAndRestore(t *locktable.Table, tuning lockcmd.Tuning) (*locktable.Table, error) {
+func snapshotAndRestore(t locktable.Table, tuning lockcmd.Tuning) (locktable.Table, error) {
 	all, err := t.Snapshot().ReadAll()
 	if err != nil {
 		return nil, err

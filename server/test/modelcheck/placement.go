@@ -87,7 +87,7 @@ func dumpPlacements(b *strings.Builder, m *model.Table) {
 
 // checkExport verifies that a new member accepts the settings of any state, with all tombstones and freezes
 // (HF-30.7).
-func checkExport(source *locktable.Table) error {
+func checkExport(source locktable.Table) error {
 	const namespace = "default"
 	commands := []lockcmd.Command{&lockcmd.EnableSharding{Name: "west"}}
 	for page := source.ExportTombstones(namespace, 0, 100); page.Data != nil; page = source.ExportTombstones(namespace, page.Last, 100) {

@@ -14,7 +14,7 @@ import (
 )
 
 // diffHistory asks about a random period, and requires that a complete answer has exactly the model's intervals (HF-20.4).
-func (r *records) diffHistory(table *locktable.Table, random *rand.Rand, namespace, name string) string {
+func (r *records) diffHistory(table locktable.Table, random *rand.Rand, namespace, name string) string {
 	instant := func() time.Time { return pick(random, []time.Time{r.now, pick(random, r.samples).at}) }
 	period := []time.Time{instant(), instant()}
 	slices.SortFunc(period, time.Time.Compare)

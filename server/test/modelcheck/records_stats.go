@@ -22,12 +22,12 @@ func (fullAccess) Visible(string) bool             { return true }
 func (fullAccess) Subtrees(prefix string) []string { return []string{prefix} }
 
 // diffStats requires that whatever a report marks as exact equals the model's figure (HF-19.4, HF-19.5).
-func (r *records) diffStats(table *locktable.Table, random *rand.Rand, namespace, prefix string) string {
+func (r *records) diffStats(table locktable.Table, random *rand.Rand, namespace, prefix string) string {
 	q := stats.Query{
 		Namespace: namespace, Prefix: prefix, Limit: topListLength, Series: true, Access: fullAccess{},
 		Window: pick(random, []time.Duration{stats.MinWindow, time.Minute, 2 * time.Minute, 20 * time.Minute}),
 	}
-	got := r.stats.Report(r.now, q, func(read func(*locktable.Table)) { read(table) })
+	got := r.stats.Report(r.now, q, func(read func(locktable.Table)) { read(table) })
 	question := fmt.Sprintf("statistics of %s/%s since %v: ", namespace, prefix, got.Start)
 	exact := []bool{got.Total.Accuracy == stats.Exact, got.ChildrenExact, got.MostContendedExact, got.LongestHoldersExact}
 	switch {

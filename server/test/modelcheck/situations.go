@@ -52,7 +52,7 @@ func allSituations() (all []situation) {
 
 // situationOf classifies a command before it is applied. It returns the zero value for other commands than
 // acquires and conversions, and for those that are not willing to wait.
-func situationOf(t *locktable.Table, command lockcmd.Command) situation {
+func situationOf(t locktable.Table, command lockcmd.Command) situation {
 	var shape, name string
 	var basis lockcmd.GrantID // the grant that the request builds on
 	_, namespace, _ := view.SessionOwner(t, command.Subject().Session)

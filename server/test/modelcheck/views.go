@@ -119,7 +119,7 @@ func lockInModel(m *model.Table, namespace, name string) string {
 	return b.String()
 }
 
-func lockInTable(t *locktable.Table, namespace, name string) string {
+func lockInTable(t locktable.Table, namespace, name string) string {
 	var b strings.Builder
 	v := view.Lock(t, namespace, name)
 	for _, h := range v.Holders {
@@ -148,7 +148,7 @@ func ownerOf(session lockcmd.SessionID, key string) string {
 	return formatOwner(model.Owner{Session: uint64(session), Key: key})
 }
 
-func sessionsInTable(t *locktable.Table, namespace string) string {
+func sessionsInTable(t locktable.Table, namespace string) string {
 	var b strings.Builder
 	views, _ := view.SessionsOf(t, "", namespace, 0, math.MaxInt)
 	for _, s := range views {
@@ -181,7 +181,7 @@ func sessionsInModel(m *model.Table, namespace string) string {
 	return b.String()
 }
 
-func deadlineInTable(t *locktable.Table) model.Millis {
+func deadlineInTable(t locktable.Table) model.Millis {
 	at, _ := t.NextDeadline()
 	return at
 }

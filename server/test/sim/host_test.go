@@ -249,7 +249,7 @@ func (p *process) hasExited() bool {
 }
 
 func (p *process) policy() (current *policy.Policy) {
-	p.node.View(func(t *locktable.Table) { current = t.AdmissionState().Policy })
+	p.node.View(func(t locktable.Table) { current = t.AdmissionState().Policy })
 	return current
 }
 
@@ -289,6 +289,6 @@ func (p *process) readAfter(after uint64) (index uint64, err error) {
 	if err := p.node.WaitApplied(ctx, after); err != nil {
 		return 0, err
 	}
-	p.node.View(func(t *locktable.Table) { index = t.Index() })
+	p.node.View(func(t locktable.Table) { index = t.Index() })
 	return index, nil
 }

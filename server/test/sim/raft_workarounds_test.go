@@ -183,7 +183,7 @@ func TestVerifyLeaderAcceptsStaleResponse(t *testing.T) {
 			sim.net.update(func() { delete(sim.net.cut, [2]string{delayed.name, old.name}) })
 			var index uint64
 			if err := <-verified; err == nil {
-				p.node.View(func(table *locktable.Table) { index = table.Index() })
+				p.node.View(func(table locktable.Table) { index = table.Index() })
 				stale = index < resp.Index
 			}
 			if err := <-read; err == nil {
@@ -264,7 +264,7 @@ func TestCommitIndexDoesNotCommitStaleEntry(t *testing.T) {
 		sim.net.block(nil)
 		time.Sleep(time.Second) // deliver the blocked messages
 		applied := false
-		old.process().node.View(func(table *locktable.Table) { applied = table.Status().Sessions > 0 })
+		old.process().node.View(func(table locktable.Table) { applied = table.Status().Sessions > 0 })
 		if applied {
 			t.Error("the follower applied an entry that was never committed")
 		}

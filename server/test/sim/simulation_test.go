@@ -306,7 +306,7 @@ func (sim *simulation) noSessions() bool {
 	for _, h := range sim.allHosts() {
 		if p := h.process(); p != nil {
 			sessions := 0
-			p.node.View(func(t *locktable.Table) { sessions = t.Status().Sessions })
+			p.node.View(func(t locktable.Table) { sessions = t.Status().Sessions })
 			if sessions > 0 {
 				return false
 			}
@@ -323,7 +323,7 @@ func (sim *simulation) describeHosts() (text string) {
 			text += h.name + " is down; "
 			continue
 		}
-		p.node.View(func(t *locktable.Table) {
+		p.node.View(func(t locktable.Table) {
 			deadline, _ := t.NextDeadline()
 			text += fmt.Sprintf("%s leader %v, index %d, T %d, %d sessions, next deadline %d; ", h.name, h.isLeader(), t.Index(),
 				t.Time(), t.Status().Sessions, deadline)

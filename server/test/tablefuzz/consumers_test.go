@@ -131,7 +131,7 @@ func readAll(subscription *watch.Subscription, visit func(*watch.Item)) {
 	}
 }
 
-func (c *consumers) search(table *locktable.Table, name string) (*history.Query, history.Page) {
+func (c *consumers) search(table locktable.Table, name string) (*history.Query, history.Page) {
 	query := &history.Query{Namespace: namespaces[0], Name: name, Subtree: true, Limit: 1000}
 	page, err := c.history.Search(context.Background(), query, query.Live(table))
 	must("search the history", err)
@@ -139,7 +139,7 @@ func (c *consumers) search(table *locktable.Table, name string) (*history.Query,
 }
 
 // checkHistoryIsClosed requires that every hold and wait has ended.
-func (c *consumers) checkHistoryIsClosed(table *locktable.Table) {
+func (c *consumers) checkHistoryIsClosed(table locktable.Table) {
 	_, page := c.search(table, names[0])
 	for _, interval := range page.Intervals {
 		if interval.Result == "" || interval.Duration < 0 {
@@ -148,14 +148,14 @@ func (c *consumers) checkHistoryIsClosed(table *locktable.Table) {
 	}
 }
 
-func (c *consumers) readReports(table *locktable.Table) {
+func (c *consumers) readReports(table locktable.Table) {
 	query, page := c.search(table, visibleNames[0])
 	response := protoconv.HistoryPage(&page)
 	for i, interval := range page.Intervals {
 		partial.HistoryInterval(response.GetIntervals()[i], func(claim int) bool { return query.Matches(interval.Claims[claim]) })
 	}
 	checkRedacted(response)
-	view := func(read func(*locktable.Table)) { read(table) }
+	view := func(read func(locktable.Table)) { read(table) }
 	checkRedacted(protoconv.StatsReport(c.stats.Report(c.now, stats.Query{
 		Namespace: namespaces[0], Window: stats.MinWindow, Limit: 3, Access: partial,
 	}, view)))

@@ -62,7 +62,7 @@ func (l *ledger) noteSession(id lockcmd.SessionID, principal, namespace string) 
 	return s
 }
 
-func (l *ledger) record(table *locktable.Table, commands []lockcmd.Command, effects *lockcmd.Effects) {
+func (l *ledger) record(table locktable.Table, commands []lockcmd.Command, effects *lockcmd.Effects) {
 	for i, r := range effects.Results {
 		if r.Outcome == lockcmd.OutcomeNone || (r.Outcome == lockcmd.Rejected) != (r.Rejection != lockcmd.NoRejection) {
 			failf("%s has the result %s", describe(commands[i]), describe(r))

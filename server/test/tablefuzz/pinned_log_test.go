@@ -46,7 +46,7 @@ func pinnedPath(version int, extension string) string {
 
 // outcome summarizes what an entry did. It names no Go field, so that the lock table can be refactored. Half of
 // the hash is enough, because a difference in the state also shows in the following entries.
-func outcome(effects *lockcmd.Effects, table *locktable.Table) string {
+func outcome(effects *lockcmd.Effects, table locktable.Table) string {
 	text := fmt.Appendf(nil, "hash %08x steps %d backlog %t", uint32(table.Hash()), effects.Steps, effects.Backlog)
 	for _, r := range effects.Results {
 		text = fmt.Appendf(text, "; result %d/%d/%d first %d token %d depth %d position %d blockers %d",
@@ -72,7 +72,7 @@ func recordLog(t *testing.T) []byte {
 		tuning, err := json.Marshal(loweredTuning(s.tuning))
 		noError(t, err)
 		pinned := pinnedRun{Script: s.String(), Tuning: tuning}
-		failed := run(s, hooks{committed: func(frame []byte, effects *lockcmd.Effects, table *locktable.Table) {
+		failed := run(s, hooks{committed: func(frame []byte, effects *lockcmd.Effects, table locktable.Table) {
 			pinned.Entries = append(pinned.Entries, pinnedEntry{frame, outcome(effects, table)})
 		}})
 		if failed != nil {

@@ -21,7 +21,7 @@ type ending struct {
 
 // future is a copy of the table to which only a revocation and the passing of time happen.
 type future struct {
-	table   *locktable.Table
+	table   locktable.Table
 	start   lockcmd.Millis
 	endings map[lockcmd.Index]ending // by arrival
 }

@@ -24,8 +24,8 @@ type world struct {
 	hooks
 	consumers *consumers
 	tuning    lockcmd.Tuning
-	table     *locktable.Table
-	follower  *locktable.Table // restored from the latest snapshot; nil before the first
+	table     locktable.Table
+	follower  locktable.Table // restored from the latest snapshot; nil before the first
 	saving    *openSnapshot
 
 	// The next entry.
@@ -48,7 +48,7 @@ type hooks struct {
 	// applied receives each command with its call, which is nil if a node proposed the command.
 	applied func(*peerv1.Call, protoconv.Applied)
 	// committed receives each log entry, its effects and the table that has applied it.
-	committed func(frame []byte, effects *lockcmd.Effects, table *locktable.Table)
+	committed func(frame []byte, effects *lockcmd.Effects, table locktable.Table)
 }
 
 // proposal is a call, or a command that a node proposes itself.

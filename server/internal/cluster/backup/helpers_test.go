@@ -44,7 +44,7 @@ func wantError(t testing.TB, err error, want string) {
 // fakeNode has a real lock table, and a log in memory.
 type fakeNode struct {
 	mu              sync.Mutex
-	table           *locktable.Table
+	table           locktable.Table
 	log             []raftnode.CommittedEntry
 	compacted, held atomic.Uint64
 	retiring        atomic.Bool
@@ -57,14 +57,14 @@ func (n *fakeNode) RetiringKeys() bool { return n.retiring.Load() }
 
 func (*fakeNode) Members() []raftnode.Member { return nil }
 
-func (n *fakeNode) View(read func(*locktable.Table)) {
+func (n *fakeNode) View(read func(locktable.Table)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	read(n.table)
 }
 
 func (n *fakeNode) AppliedIndex() (index uint64) {
-	n.View(func(t *locktable.Table) { index = t.Index() })
+	n.View(func(t locktable.Table) { index = t.Index() })
 	return index
 }
 
@@ -158,7 +158,7 @@ func (f *fixture) replica(dir string) *fixture {
 
 // catchUp applies the entries that leader has and f lacks.
 func (f *fixture) catchUp(leader *fixture) {
-	f.node.View(func(t *locktable.Table) {
+	f.node.View(func(t locktable.Table) {
 		for _, e := range leader.node.log[len(f.node.log):] {
 			entry, err := new(logcodec.Decoder).Decode(e.Frame)
 			check(f.t, err)
@@ -180,7 +180,7 @@ func open(t testing.TB, path string) *Repository {
 }
 
 func (f *fixture) commit(commands ...lockcmd.Command) {
-	f.node.View(func(t *locktable.Table) {
+	f.node.View(func(t locktable.Table) {
 		frame, err := logcodec.Encode(logcodec.Entry{Version: t.SemanticsVersion(), Commands: commands})
 		check(f.t, err)
 		t.Apply(lockcmd.Batch{Index: t.Index() + 1, Version: t.SemanticsVersion(), Commands: commands})

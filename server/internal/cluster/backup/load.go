@@ -56,7 +56,7 @@ func (o LoadOptions) hasTarget() bool { return o.ToIndex != 0 || !o.ToTime.IsZer
 
 // State is a lock table that was rebuilt from a base backup and the archive.
 type State struct {
-	Table *locktable.Table
+	Table locktable.Table
 	Base  Info
 	// Point is the last entry that the table includes.
 	Point

@@ -21,7 +21,7 @@ type Node interface {
 	ID() string
 	Members() []raftnode.Member
 	AppliedIndex() uint64
-	View(read func(*locktable.Table))
+	View(read func(locktable.Table))
 	ExportSnapshot(ctx context.Context, read func(index uint64, size int64, state io.Reader) error) error
 	ReadCommitted(from uint64, maxBytes int) ([]raftnode.CommittedEntry, error)
 	HoldLog(index uint64)
@@ -77,7 +77,7 @@ func (s Source) export(ctx context.Context, progress Progress, put func(Header, 
 }
 
 func (s Source) incarnation() (in Incarnation) {
-	s.Node.View(func(t *locktable.Table) { in = Incarnation{t.ClusterID(), t.Epoch()} })
+	s.Node.View(func(t locktable.Table) { in = Incarnation{t.ClusterID(), t.Epoch()} })
 	return in
 }
 
@@ -87,7 +87,7 @@ func (s Source) header(kind Kind, first uint64, p Point) Header {
 		Kind: kind, Incarnation: s.incarnation(), First: first, Index: p.Index, Time: p.Time.UTC().Truncate(time.Millisecond),
 		NodeID: s.Node.ID(), ServerVersion: s.ServerVersion,
 	}
-	s.Node.View(func(t *locktable.Table) {
+	s.Node.View(func(t locktable.Table) {
 		if t.SemanticsVersion() >= chainedSemantics {
 			h.format, h.NextEpoch = chainedFormat, t.MinNextEpoch()
 		}

@@ -96,7 +96,7 @@ func (w *monitor) updateCapacity(ctx context.Context, status *locktable.Status) 
 	}
 	var principal string
 	wasAtShare := w.capacity.atShare
-	w.View(func(t *locktable.Table) { principal, w.capacity.atShare = view.LargestPrincipal(t) })
+	w.View(func(t locktable.Table) { principal, w.capacity.atShare = view.LargestPrincipal(t) })
 	if w.capacity.atShare && !wasAtShare {
 		w.Logger.Warn("a principal has reached its share of memory; rejecting its new sessions, grants and waiters", "principal", principal)
 	}

@@ -43,7 +43,7 @@ type Config struct {
 	// MemoryInUse returns the fraction of the limit (0 to 1) in use after the last garbage collection.
 	MemoryInUse func() float64
 	// View calls read with the local lock table.
-	View func(read func(*locktable.Table))
+	View func(read func(locktable.Table))
 	// IsLeader reports whether this node is the leader and accepts commands.
 	IsLeader func() bool
 	// Submit proposes a command on the node's own behalf and waits until it is applied.
@@ -74,7 +74,7 @@ type monitor struct {
 // false and only tracks peakSize, which it needs if it becomes the leader.
 func (w *monitor) check(ctx context.Context) (wasFull bool) {
 	var status locktable.Status
-	w.View(func(t *locktable.Table) { status = t.Status() })
+	w.View(func(t locktable.Table) { status = t.Status() })
 	w.updateCapacity(ctx, &status)
 	size := status.Sessions + status.Grants + status.Waiting
 	full := status.MemoryFull

@@ -91,7 +91,7 @@ func (n *Node) abortExpiredMoves(ctx context.Context, s state) error {
 // the holders that have been revoked.
 func (n *Node) lapseMoves(ctx context.Context, s state) error {
 	var drains []lockcmd.Placement
-	n.Local.View(func(t *locktable.Table) { drains = t.DrainingPlacements() })
+	n.Local.View(func(t locktable.Table) { drains = t.DrainingPlacements() })
 	for _, p := range drains {
 		n.mu.Lock()
 		due := n.lastContact // The directory may fail between sending its decision and the placement.

@@ -38,7 +38,7 @@ func pageKey(namespace string, export *dirv1.Export, index uint32) string {
 }
 
 // exportsOf returns a copy of the cluster's record, which is empty if it has no export of the namespace.
-func exportsOf(t *locktable.Table, namespace string) *dirv1.StoredExports {
+func exportsOf(t locktable.Table, namespace string) *dirv1.StoredExports {
 	stored := &dirv1.StoredExports{}
 	mustDecode(t.DirectoryRecord(exportsKey(namespace)), stored)
 	return stored
@@ -58,7 +58,7 @@ func deletePages(namespace string, export *dirv1.Export, from, to uint32) (recor
 }
 
 // pageOf returns a page of the complete export. It fails if that has a lower generation or too few pages.
-func pageOf(t *locktable.Table, namespace string, generation uint64, index uint32) (*dirv1.ExportPage, error) {
+func pageOf(t locktable.Table, namespace string, generation uint64, index uint32) (*dirv1.ExportPage, error) {
 	export := exportsOf(t, namespace).GetComplete()
 	if export.GetGeneration() < generation || index >= export.GetPages() {
 		return nil, errConflict
@@ -67,13 +67,13 @@ func pageOf(t *locktable.Table, namespace string, generation uint64, index uint3
 }
 
 func (n *Node) readPage(namespace string, generation uint64, index uint32) (page *dirv1.ExportPage, err error) {
-	n.Local.View(func(t *locktable.Table) { page, err = pageOf(t, namespace, generation, index) })
+	n.Local.View(func(t locktable.Table) { page, err = pageOf(t, namespace, generation, index) })
 	return page, err
 }
 
 // appendPage returns the records that store a page, and the index of the page that is needed then. There are no
 // records if another page is needed now. The last page completes the export, which replaces the previous one.
-func appendPage(t *locktable.Table, page *dirv1.ExportPage) (records []catalog.DirectoryRecord, next uint32) {
+func appendPage(t locktable.Table, page *dirv1.ExportPage) (records []catalog.DirectoryRecord, next uint32) {
 	namespace, export := page.GetNamespace(), page.GetExport()
 	stored := exportsOf(t, namespace)
 	if stored.GetComplete().GetGeneration() >= export.GetGeneration() {
@@ -97,7 +97,7 @@ func appendPage(t *locktable.Table, page *dirv1.ExportPage) (records []catalog.D
 
 // storePage commits appendPage, provided that check accepts the state.
 func (n *Node) storePage(ctx context.Context, page *dirv1.ExportPage, check func(state) error) (next uint32, err error) {
-	err = n.updateRecords(ctx, func(t *locktable.Table) (records []catalog.DirectoryRecord, err error) {
+	err = n.updateRecords(ctx, func(t locktable.Table) (records []catalog.DirectoryRecord, err error) {
 		records, next = appendPage(t, page)
 		return records, check(n.stateOf(t))
 	})
@@ -187,7 +187,7 @@ func (n *Node) importExport(ctx context.Context, command *lockcmd.SetPlacement, 
 	}
 	// After a recovery or a loss, a minimum hold may have ended or been cleared, so it does not prove that a job has run.
 	next.Imposed = !place.GetActivates() || !n.load().Reconciled
-	n.Local.View(func(t *locktable.Table) { next.Index = t.ImportedPages(namespace, generation) })
+	n.Local.View(func(t locktable.Table) { next.Index = t.ImportedPages(namespace, generation) })
 	for ; next.Index+1 < settings.GetExport().GetPages(); next.Index++ {
 		page, err := n.readPage(namespace, place.GetExportGeneration(), next.Index+1)
 		if err != nil || !proto.Equal(page.GetExport(), settings.GetExport()) {
@@ -240,7 +240,7 @@ func (n *Node) sweepExports(ctx context.Context, s state) error {
 	}
 	var errs []error
 	for _, namespace := range sortedKeys(s.dir.GetEntries()) {
-		errs = append(errs, n.updateRecords(ctx, func(t *locktable.Table) ([]catalog.DirectoryRecord, error) {
+		errs = append(errs, n.updateRecords(ctx, func(t locktable.Table) ([]catalog.DirectoryRecord, error) {
 			return n.obsoletePages(t, namespace), nil
 		}))
 	}
@@ -248,7 +248,7 @@ func (n *Node) sweepExports(ctx context.Context, s state) error {
 }
 
 // obsoletePages returns the records that sweep one namespace.
-func (n *Node) obsoletePages(t *locktable.Table, namespace string) (records []catalog.DirectoryRecord) {
+func (n *Node) obsoletePages(t locktable.Table, namespace string) (records []catalog.DirectoryRecord) {
 	entry, stored := entryOf(n.stateOf(t).dir, namespace), exportsOf(t, namespace)
 	if inProgress(entry.GetMove()) {
 		return nil

@@ -81,7 +81,7 @@ func (n *Node) confirm(ctx context.Context, s state) error {
 		return errors.New("it has not contacted this cluster yet")
 	}
 	if term := n.Local.Term(); n.resumed.term != term {
-		n.Local.View(func(t *locktable.Table) { n.resumed = resumption{term, t.Index()} })
+		n.Local.View(func(t locktable.Table) { n.resumed = resumption{term, t.Index()} })
 	}
 	askCtx := ctx
 	if n.StartOffline {
@@ -151,7 +151,7 @@ func (n *Node) findTakenOver(ctx context.Context, s state) []*dirv1.Placement {
 
 func (n *Node) askDirectory(ctx context.Context, s state, unconfirmed bool) (*dirv1.CheckMembershipResponse, error) {
 	req := &dirv1.CheckMembershipRequest{Name: s.Name, Cluster: s.self, Directory: s.attachedTo(), Unconfirmed: unconfirmed}
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		for _, p := range t.Placements() {
 			if p.State < lockcmd.Sealed {
 				req.Serving = append(req.Serving, &dirv1.Placement{Namespace: p.Namespace, Generation: p.Generation})

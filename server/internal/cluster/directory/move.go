@@ -300,7 +300,7 @@ func (r *round) commitMove(ctx context.Context, namespace string, seen *dirv1.En
 		entry.Home, entry.Arrival, entry.Move.Phase, entry.Expiry = target, entry.GetGeneration(), phaseActivating, nil
 		d.TokenFloor = max(d.GetTokenFloor(), source.GetTokenCounter())
 		return nil
-	}, func(t *locktable.Table) ([]catalog.DirectoryRecord, error) {
+	}, func(t locktable.Table) ([]catalog.DirectoryRecord, error) {
 		records, _ := appendPage(t, last)
 		if len(records) == 0 {
 			return nil, errConflict // Another coordinator has replaced the earlier pages.

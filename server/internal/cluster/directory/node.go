@@ -27,7 +27,7 @@ import (
 // Local is this node's access to its own cluster.
 type Local interface {
 	// View calls read with the local lock table, which may be stale.
-	View(read func(*locktable.Table))
+	View(read func(locktable.Table))
 	// AdmissionState returns a part of that table without locking it.
 	AdmissionState() *lockcmd.AdmissionState
 	// Term returns the current Raft term.

@@ -209,7 +209,7 @@ func (n *Node) findDeparted(ctx context.Context, s state) (departed *dirv1.Place
 		return nil
 	}
 	all := n.inspectResponsive(ctx, s)
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		for _, name := range sortedKeys(all) {
 			for _, p := range all[name].GetPlacements() {
 				if own := t.Placement(p.GetNamespace()); own.State < lockcmd.Sealed && p.GetGeneration() > own.Generation {

@@ -39,7 +39,7 @@ func (n *Node) identify(req *dirv1.IdentifyRequest) error {
 
 // inspect needs no read barrier, because acting on a stale report is as safe as a delayed message.
 func (n *Node) inspect(req *dirv1.InspectRequest) (report *dirv1.InspectResponse, err error) {
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		switch s := n.stateOf(t); {
 		case s.Name == "":
 			err = cmp.Or(n.checkSettings(s), errNotSharded)
@@ -59,7 +59,7 @@ func (n *Node) inspect(req *dirv1.InspectRequest) (report *dirv1.InspectResponse
 	return report, err
 }
 
-func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
+func (n *Node) newReport(t locktable.Table, s state, req *dirv1.InspectRequest) (*dirv1.InspectResponse, error) {
 	report := &dirv1.InspectResponse{
 		Cluster: s.self, Directory: s.attachedTo(), Reconciled: s.Reconciled,
 		Index: t.Index(), Unconfirmed: n.isUnconfirmed(s.Sharding),
@@ -87,7 +87,7 @@ func (n *Node) newReport(t *locktable.Table, s state, req *dirv1.InspectRequest)
 	return report, n.answerQuery(t, req, report)
 }
 
-func (n *Node) answerQuery(t *locktable.Table, req *dirv1.InspectRequest, report *dirv1.InspectResponse) error {
+func (n *Node) answerQuery(t locktable.Table, req *dirv1.InspectRequest, report *dirv1.InspectResponse) error {
 	switch namespace := req.GetNamespace(); query := req.GetQuery().(type) {
 	case *dirv1.InspectRequest_Departure:
 		memory, err := t.CheckExport(namespace, query.Departure.GetRevoke())
@@ -178,7 +178,7 @@ func (n *Node) setPlacement(ctx context.Context, guard lockcmd.IncarnationGuard,
 		Placement: lockcmd.Placement{Namespace: p.GetNamespace(), Generation: p.GetGeneration(), State: tableState(p.GetState()), Home: p.GetHome()},
 	}
 	var have lockcmd.Placement
-	n.Local.View(func(t *locktable.Table) { have = t.Placement(p.GetNamespace()) })
+	n.Local.View(func(t locktable.Table) { have = t.Placement(p.GetNamespace()) })
 	if command.Placement.After(have) && lacksSettings(reportPlacement(have), place.GetExportGeneration()) {
 		return n.importExport(ctx, command, place)
 	}

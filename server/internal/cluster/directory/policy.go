@@ -41,7 +41,7 @@ func (r *round) followPolicy(ctx context.Context, last pollResult) error {
 			return nil
 		}
 		entries := current.Extract(have.GetNamespace())
-		err := r.node.updateRecords(ctx, func(t *locktable.Table) ([]catalog.DirectoryRecord, error) {
+		err := r.node.updateRecords(ctx, func(t locktable.Table) ([]catalog.DirectoryRecord, error) {
 			records, err := r.refreshExport(t, have, entries)
 			refreshed = min(refreshed+len(records), maxRefreshesPerRound)
 			return records, err
@@ -56,7 +56,7 @@ func (r *round) followPolicy(ctx context.Context, last pollResult) error {
 
 // refreshExport returns the record that puts the entries into the export of a namespace. There is none if the export
 // has them, or if the reporting cluster is not the home or has yet to import it.
-func (r *round) refreshExport(t *locktable.Table, have *dirv1.Placement, entries policy.Document) ([]catalog.DirectoryRecord, error) {
+func (r *round) refreshExport(t locktable.Table, have *dirv1.Placement, entries policy.Document) ([]catalog.DirectoryRecord, error) {
 	namespace := have.GetNamespace()
 	export := exportsOf(t, namespace).GetComplete()
 	if export == nil || entryOf(r.node.stateOf(t).dir, namespace).GetHome() != r.name || lacksSettings(have, export.GetGeneration()) {

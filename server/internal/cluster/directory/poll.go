@@ -233,7 +233,7 @@ func (r *round) step(ctx context.Context, entry *dirv1.Entry, have *dirv1.Placem
 // have had clients before it joined, and redirects them there once it is reconciled (HF-31.2).
 func (r *round) adoptTokenCounter(ctx context.Context) error {
 	var own uint64
-	r.node.Local.View(func(t *locktable.Table) { own = t.TokenCounter() })
+	r.node.Local.View(func(t locktable.Table) { own = t.TokenCounter() })
 	switch {
 	case len(r.report.GetPlacements()) > 0 || r.report.GetTokenCounter() <= own:
 		return nil

@@ -51,7 +51,7 @@ func (n *Node) describe() *v1.GetDirectoryResponse {
 
 // describeStranded says whether a member that is not polled keeps a moving namespace out of service.
 func (n *Node) describeStranded(s state, namespace string) (problem string) {
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		if state := t.Placement(namespace).State; state == lockcmd.Sealed || state == lockcmd.Away && entryOf(s.dir, namespace).GetHome() == s.Name {
 			problem = "the namespace is unavailable until the directory cluster reaches cluster " + s.Name
 		}

@@ -30,11 +30,11 @@ type state struct {
 }
 
 func (n *Node) load() (s state) {
-	n.Local.View(func(t *locktable.Table) { s = n.stateOf(t) })
+	n.Local.View(func(t locktable.Table) { s = n.stateOf(t) })
 	return s
 }
 
-func (n *Node) stateOf(t *locktable.Table) state {
+func (n *Node) stateOf(t locktable.Table) state {
 	stored := n.decoded.Load()
 	if stored == nil || stored.revision != t.DirectoryRevision() {
 		stored = &storedDirectory{&dirv1.Directory{}, t.DirectoryRevision()}
@@ -86,7 +86,7 @@ func entryOf(d *dirv1.Directory, namespace string) *dirv1.Entry {
 }
 
 // recordEdit computes changes to the records of a table. It runs within a view.
-type recordEdit func(*locktable.Table) ([]catalog.DirectoryRecord, error)
+type recordEdit func(locktable.Table) ([]catalog.DirectoryRecord, error)
 
 // update applies edit to the latest directory, and commits the result together with the records from others. It
 // calls them again after a concurrent update, so they must check whatever the decision was based on.
@@ -149,7 +149,7 @@ func (n *Node) updateRecords(ctx context.Context, edit recordEdit) error {
 }
 
 func (n *Node) editRecords(edit recordEdit) (records []catalog.DirectoryRecord, revision uint64, err error) {
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		revision = t.DirectoryRevision()
 		records, err = edit(t)
 	})

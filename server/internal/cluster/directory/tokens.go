@@ -25,7 +25,7 @@ type tokenExport struct {
 func (n *Node) exportTokens() []byte {
 	cached := cmp.Or(n.tokens.Load(), &tokenExport{})
 	export := *cached
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		if export.auth != t.AdmissionState() {
 			export.auth, export.raw = t.AdmissionState(), t.ExportTokens()
 		}

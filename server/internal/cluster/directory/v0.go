@@ -18,7 +18,7 @@ func exportKeyV0(namespace string) string { return "settings/" + namespace }
 // migrateV0 converts the exports of 9e9b5447 to pages, one in each log entry (HF-10.20).
 func (n *Node) migrateV0(ctx context.Context) error {
 	var pending []string
-	n.Local.View(func(t *locktable.Table) {
+	n.Local.View(func(t locktable.Table) {
 		for namespace := range n.stateOf(t).dir.GetEntries() {
 			if len(t.DirectoryRecord(exportKeyV0(namespace))) > 0 {
 				pending = append(pending, namespace)
@@ -27,7 +27,7 @@ func (n *Node) migrateV0(ctx context.Context) error {
 	})
 	slices.Sort(pending)
 	for _, namespace := range pending {
-		if err := n.updateRecords(ctx, func(t *locktable.Table) ([]catalog.DirectoryRecord, error) {
+		if err := n.updateRecords(ctx, func(t locktable.Table) ([]catalog.DirectoryRecord, error) {
 			return n.convertExportV0(t, namespace)
 		}); err != nil {
 			return err
@@ -37,7 +37,7 @@ func (n *Node) migrateV0(ctx context.Context) error {
 }
 
 // convertExportV0 returns the records that replace an export. Its time is unknown, so it counts as new.
-func (n *Node) convertExportV0(t *locktable.Table, namespace string) ([]catalog.DirectoryRecord, error) {
+func (n *Node) convertExportV0(t locktable.Table, namespace string) ([]catalog.DirectoryRecord, error) {
 	old := t.DirectoryRecord(exportKeyV0(namespace))
 	if len(old) == 0 {
 		return nil, nil

@@ -75,7 +75,7 @@ type holder struct {
 type cluster struct {
 	world  *world
 	name   string
-	table  *locktable.Table
+	table  locktable.Table
 	origin time.Time // cluster time 0
 	node   *Node
 	down   bool // it commits nothing
@@ -157,7 +157,7 @@ func (w *world) fatalf(format string, args ...any) {
 	w.t.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(w.trace[max(0, len(w.trace)-60):], "\n"))
 }
 
-func (w *world) newCluster(name string, table *locktable.Table) *cluster {
+func (w *world) newCluster(name string, table locktable.Table) *cluster {
 	c := &cluster{world: w, name: name, table: table, origin: w.now.Add(-time.Duration(table.Time()) * time.Millisecond)}
 	c.restart()
 	return c
@@ -237,7 +237,7 @@ func (c *cluster) apply(commands ...lockcmd.Command) (result lockcmd.Result) {
 	return result
 }
 
-func (c *cluster) View(read func(*locktable.Table)) { read(c.table) }
+func (c *cluster) View(read func(locktable.Table)) { read(c.table) }
 
 func (c *cluster) AdmissionState() *lockcmd.AdmissionState { return c.table.AdmissionState() }
 

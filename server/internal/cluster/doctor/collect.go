@@ -151,6 +151,6 @@ func (d *Doctor) collect(ctx context.Context) Facts {
 	wg.Wait()
 	facts.Now = time.Now()
 	facts.Tokens, facts.Quotas = d.tokens(facts.Now), d.quotas()
-	d.config.Node.View(func(t *locktable.Table) { facts.Policy = t.AdmissionState().Policy.Document() })
+	d.config.Node.View(func(t locktable.Table) { facts.Policy = t.AdmissionState().Policy.Document() })
 	return facts
 }

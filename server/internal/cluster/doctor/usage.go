@@ -137,7 +137,7 @@ func (s *sampler) logBytes() (n float64) {
 // readQuotas returns the limits that are closest to exhaustion, without forecasts.
 func (c *Config) readQuotas() (quotas []Quota) {
 	var peaks []view.QuotaPeak
-	c.Node.View(func(t *locktable.Table) { peaks = view.QuotaPeaks(t) })
+	c.Node.View(func(t locktable.Table) { peaks = view.QuotaPeaks(t) })
 	for _, peak := range peaks {
 		quotas = append(quotas, Quota{QuotaPeak: peak})
 	}
@@ -162,7 +162,7 @@ func (d *Doctor) tokens(now time.Time) (tokens []Token) {
 		return nil
 	}
 	var state *lockcmd.AdmissionState
-	d.config.Node.View(func(t *locktable.Table) { state = t.AdmissionState() })
+	d.config.Node.View(func(t locktable.Table) { state = t.AdmissionState() })
 	latest := map[string]int64{}
 	for token := range state.Tokens.All {
 		latest[token.Name] = max(latest[token.Name], token.ExpiresAt)

@@ -33,7 +33,7 @@ const (
 func (m *Manager) enforceKeys(ctx context.Context) {
 	var adopted, revision uint64
 	for interval := adoptInterval; sleep.For(ctx, interval); {
-		m.node.View(func(t *locktable.Table) { revision = t.DirectoryRevision() })
+		m.node.View(func(t locktable.Table) { revision = t.DirectoryRevision() })
 		if revision == adopted {
 			continue
 		}
@@ -111,7 +111,7 @@ func (m *Manager) checkKey(ctx context.Context, nodeID, peerAddr string) error {
 // adoptKeys enforces the list in the lock table, and returns the revision at which it was read.
 func (m *Manager) adoptKeys() (revision uint64, err error) {
 	var record []byte
-	m.node.View(func(t *locktable.Table) { record, revision = t.DirectoryRecord(nodeKeysRecord), t.DirectoryRevision() })
+	m.node.View(func(t locktable.Table) { record, revision = t.DirectoryRecord(nodeKeysRecord), t.DirectoryRevision() })
 	return revision, m.config.Keys.Adopt(record)
 }
 

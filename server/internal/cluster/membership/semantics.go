@@ -41,7 +41,7 @@ func (m *Manager) upgradeSemantics(ctx context.Context) {
 }
 
 func (m *Manager) semanticsVersion() (version uint32) {
-	m.node.View(func(t *locktable.Table) { version = t.SemanticsVersion() })
+	m.node.View(func(t locktable.Table) { version = t.SemanticsVersion() })
 	return version
 }
 

@@ -154,7 +154,7 @@ func (l *local) PrimaryAlive(ctx context.Context) bool {
 
 func (l *local) Preview() *v1.PromoteStandbyResponse {
 	resp := &v1.PromoteStandbyResponse{NodeId: l.Node.ID(), PreviousEpoch: l.Node.Incarnation().Epoch, Index: l.LastIndex(), Lag: l.lag()}
-	l.Node.View(func(t *locktable.Table) {
+	l.Node.View(func(t locktable.Table) {
 		resp.LongestTtl = durationpb.New(time.Duration(t.LongestTTL()) * time.Millisecond)
 	})
 	return resp

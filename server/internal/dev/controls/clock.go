@@ -81,7 +81,7 @@ type skippingLog struct {
 func (l *skippingLog) Propose(e proposer.Entry) proposer.Future {
 	e.Stamp += l.skipped.Load()
 	if remaining := l.target.Load() - l.skipped.Load(); remaining > 0 {
-		l.node.View(func(t *locktable.Table) {
+		l.node.View(func(t locktable.Table) {
 			renewals, renewed := l.renewals(t)
 			next := view.NextChange(t, func(id lockcmd.SessionID) bool { return renewed[id] })
 			step := min(max(next-e.Stamp, 0), remaining)
@@ -94,7 +94,7 @@ func (l *skippingLog) Propose(e proposer.Entry) proposer.Future {
 }
 
 // renewals returns a renewal for each connected session. An implicit session has no client that keeps it alive.
-func (l *skippingLog) renewals(t *locktable.Table) (commands []lockcmd.Command, renewed map[lockcmd.SessionID]bool) {
+func (l *skippingLog) renewals(t locktable.Table) (commands []lockcmd.Command, renewed map[lockcmd.SessionID]bool) {
 	renewed = map[lockcmd.SessionID]bool{}
 	live, _ := view.SessionsOf(t, "", policy.Wildcard, 0, math.MaxInt)
 	for _, s := range live {
@@ -108,7 +108,7 @@ func (l *skippingLog) renewals(t *locktable.Table) (commands []lockcmd.Command, 
 
 // settled reports whether the table has no deferred work (HF-2.3a).
 func (l *skippingLog) settled() (settled bool) {
-	l.node.View(func(t *locktable.Table) {
+	l.node.View(func(t locktable.Table) {
 		settled = view.NextChange(t, func(lockcmd.SessionID) bool { return false }) > t.Time()
 	})
 	return settled

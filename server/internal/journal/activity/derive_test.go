@@ -27,7 +27,7 @@ var (
 // script applies entries to a real table. It has the sessions a and b, and audits pay/eu.
 type script struct {
 	*testing.T
-	table   *locktable.Table
+	table   locktable.Table
 	deriver *Deriver
 	now     lockcmd.Millis
 	results []lockcmd.Result

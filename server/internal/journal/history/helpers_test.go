@@ -32,7 +32,7 @@ func check(t testing.TB, err error) {
 type node struct {
 	*Log
 	t       testing.TB
-	table   *locktable.Table
+	table   locktable.Table
 	entries [][]lockcmd.Command
 	epoch   time.Time
 	skew    time.Duration // of the leader's clock
@@ -208,7 +208,7 @@ func (n *node) flipBit(path string, offset int64) {
 }
 
 // newTable returns a table without step limits, because some tests put thousands of commands into one entry.
-func newTable() *locktable.Table {
+func newTable() locktable.Table {
 	tuning := lockcmd.DefaultTuning
 	tuning.Steps = 0
 	return locktable.NewWithTuning(tuning)

@@ -40,7 +40,7 @@ type Live struct {
 }
 
 // Live copies what the query needs from the lock table.
-func (q *Query) Live(t *locktable.Table) Live {
+func (q *Query) Live(t locktable.Table) Live {
 	records, truncated := view.HoldRecords(t, q.Namespace, q.Name, q.Subtree)
 	return Live{t.Index(), records, truncated, t.AdmissionState().ArrivedAt(q.Namespace)}
 }

@@ -20,7 +20,7 @@ var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 // node applies commands to a real lock table in virtual time.
 type node struct {
 	*Recorder
-	table    *locktable.Table
+	table    locktable.Table
 	registry *prometheus.Registry
 	metrics  *Metrics
 	elapsed  time.Duration
@@ -58,7 +58,7 @@ func (n *node) report(prefix string, change ...func(*Query)) *Report {
 	for _, f := range change {
 		f(&q)
 	}
-	return n.Report(n.now(), q, func(read func(*locktable.Table)) { read(n.table) })
+	return n.Report(n.now(), q, func(read func(locktable.Table)) { read(n.table) })
 }
 
 func window(d time.Duration) func(*Query) { return func(q *Query) { q.Window = d } }

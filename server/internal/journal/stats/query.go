@@ -49,7 +49,7 @@ type query struct {
 }
 
 // Report answers a query at the given time. view must call its argument with the lock table.
-func (r *Recorder) Report(now time.Time, request Query, view func(func(*locktable.Table))) *Report {
+func (r *Recorder) Report(now time.Time, request Query, view func(func(locktable.Table))) *Report {
 	q := &query{Query: request, prefixes: request.Access.Subtrees(request.Prefix), allHolding: true, allWaits: true}
 	// Reading the past first means that a wait or hold that ends meanwhile is not counted twice.
 	q.period = r.period(now, q.Window, q.Namespace)
@@ -57,7 +57,7 @@ func (r *Recorder) Report(now time.Time, request Query, view func(func(*locktabl
 	for _, prefix := range q.prefixes {
 		key := join(strings.TrimPrefix(q.Namespace, policy.Wildcard), prefix)
 		q.roots = append(q.roots, key)
-		view(func(t *locktable.Table) { q.readTable(t, prefix, &total) })
+		view(func(t locktable.Table) { q.readTable(t, prefix, &total) })
 	}
 	total.Activity = q.activity(q.start, q.figures.buckets, q.roots...)
 
@@ -78,7 +78,7 @@ func (r *Recorder) Report(now time.Time, request Query, view func(func(*locktabl
 }
 
 // addPresentState completes the entries of the top lists.
-func (r *Report) addPresentState(t *locktable.Table) {
+func (r *Report) addPresentState(t locktable.Table) {
 	for _, list := range [][]Scope{r.Children, r.MostContended} {
 		for i := range list {
 			list[i].Holders, list[i].Waiters = view.Occupancy(t, list[i].Namespace, list[i].Name)
@@ -91,7 +91,7 @@ func (r *Report) addPresentState(t *locktable.Table) {
 	}
 }
 
-func (q *query) readTable(t *locktable.Table, prefix string, total *Scope) {
+func (q *query) readTable(t locktable.Table, prefix string, total *Scope) {
 	holders, waiters := view.Occupancy(t, q.Namespace, prefix)
 	total.Holders, total.Waiters = total.Holders+holders, total.Waiters+waiters
 	allHolding := view.OldestGrants(t, q.Namespace, prefix, q.Limit, func(namespace string, g lockcmd.GrantHolder) {

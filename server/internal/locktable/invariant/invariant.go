@@ -287,7 +287,7 @@ func checkExclusion(l *state.Lock) error {
 
 // Check recomputes the derived state and returns the first violated invariant. It reads the whole table,
 // so it suits tests and offline checks.
-func Check(t *locktable.Table) error {
+func Check(t locktable.Table) error {
 	st := locktable.StateOf(t)
 	if st.IsV0() {
 		return checkMigratedCopy(t)
@@ -385,7 +385,7 @@ func checkLock(l *state.Lock) (indexed int, err error) {
 }
 
 // checkMigratedCopy is Check for version 0, whose states have other invariants.
-func checkMigratedCopy(t *locktable.Table) error {
+func checkMigratedCopy(t locktable.Table) error {
 	data, err := t.Snapshot().ReadAll()
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ type Classification struct {
 }
 
 // Classify predicts the class of a client's command. access must be that of its sender.
-func Classify(t *locktable.Table, command lockcmd.Command, access *policy.Access) Classification {
+func Classify(t locktable.Table, command lockcmd.Command, access *policy.Access) Classification {
 	st := locktable.StateOf(t)
 	var result Classification
 	switch c := command.(type) { //nolint:gochecksumtype // the other commands are classified by their subject

@@ -12,7 +12,7 @@ const MaxCoverScan = 1 << 14
 
 // CoveredBy returns the first conflict.MaxBlockers reasons why a name may be unavailable although it has no holder, waiter or
 // tombstone itself (HF-9.1). What holds back the whole namespace comes first, and then the ancestors from the top.
-func CoveredBy(t *locktable.Table, namespace, name string) (steps []WaitStep) {
+func CoveredBy(t locktable.Table, namespace, name string) (steps []WaitStep) {
 	st := locktable.StateOf(t)
 	var blockers []lockcmd.Blocker
 	if _, draining := st.Draining[namespace]; draining {

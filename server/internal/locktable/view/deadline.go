@@ -11,7 +11,7 @@ import (
 // NextChange returns the earliest cluster time at which the table may change without a command, provided that the
 // given sessions are renewed. It is at most the current time if work is pending, and math.MaxInt64 if there is no
 // deadline. It examines every timer.
-func NextChange(t *locktable.Table, renewed func(lockcmd.SessionID) bool) lockcmd.Millis {
+func NextChange(t locktable.Table, renewed func(lockcmd.SessionID) bool) lockcmd.Millis {
 	st := locktable.StateOf(t)
 	if st.HasBacklog() {
 		return t.Time()

@@ -20,7 +20,7 @@ func formatSkipped(s *state.TermState) string {
 
 // Dump formats the state with one entity per line. The model comparison requires the reference
 // model to produce the same text.
-func Dump(t *locktable.Table) string {
+func Dump(t locktable.Table) string {
 	st := locktable.StateOf(t)
 	var b strings.Builder
 	g := &st.Globals
@@ -121,7 +121,7 @@ func dumpSession(st *state.State, b *strings.Builder, s *state.Session) {
 }
 
 // DumpLocks lists the holders, tombstones and waiters of every lock, for tests and debugging.
-func DumpLocks(t *locktable.Table) string {
+func DumpLocks(t locktable.Table) string {
 	var b strings.Builder
 	for _, ns := range locktable.StateOf(t).NamespacesByName() {
 		if ns.Name != lockcmd.DefaultNamespace && ns.Names.Len() > 0 {

@@ -35,7 +35,7 @@ type Explanation struct {
 }
 
 // ExplainRequest returns up to limit direct and indirect blockers of a request.
-func ExplainRequest(t *locktable.Table, session lockcmd.SessionID, request uint64, limit int) Explanation {
+func ExplainRequest(t locktable.Table, session lockcmd.SessionID, request uint64, limit int) Explanation {
 	st := locktable.StateOf(t)
 	s := st.Sessions[session]
 	if s == nil {
@@ -49,7 +49,7 @@ func ExplainRequest(t *locktable.Table, session lockcmd.SessionID, request uint6
 }
 
 // ExplainLock is ExplainRequest for the last waiter on a lock.
-func ExplainLock(t *locktable.Table, namespace, name string, limit int) Explanation {
+func ExplainLock(t locktable.Table, namespace, name string, limit int) Explanation {
 	st := locktable.StateOf(t)
 	l := findLock(st, namespace, name)
 	if l == nil || l.Last == nil {

@@ -25,7 +25,7 @@ func holdRecord(r *state.Request) lockcmd.HoldRecord {
 // subtree, claim one of its descendants. It may repeat one. truncated is true if it stopped early, which
 // it does after about 5,000 results or 50,000 holds. It is also true while the namespace has a backlog, because a
 // request that has left its queue remains unfinished until the backlog emits its outcome (HF-2.3a).
-func HoldRecords(t *locktable.Table, namespace, name string, subtree bool) (records []lockcmd.HoldRecord, truncated bool) {
+func HoldRecords(t locktable.Table, namespace, name string, subtree bool) (records []lockcmd.HoldRecord, truncated bool) {
 	st := locktable.StateOf(t)
 	ns := st.Namespaces[namespace]
 	if ns == nil {

@@ -16,7 +16,7 @@ const MaxPageSubtrees = 32
 // LocksIn returns up to limit locks in the disjoint subtrees of prefixes whose names sort after the given
 // one, in name order. more reports whether another page follows. Its cost does not depend on the number
 // of locks outside the subtrees.
-func LocksIn(t *locktable.Table, namespace string, prefixes []string, after string, limit int) (locks []LockView, more bool) {
+func LocksIn(t locktable.Table, namespace string, prefixes []string, after string, limit int) (locks []LockView, more bool) {
 	ns := locktable.StateOf(t).Namespaces[namespace]
 	if ns == nil {
 		return nil, false

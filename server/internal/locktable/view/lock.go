@@ -103,7 +103,7 @@ type TombstoneView struct {
 }
 
 // Lock describes one lock. The view of an unused name has only Name and Freeze set.
-func Lock(t *locktable.Table, namespace, name string) LockView {
+func Lock(t locktable.Table, namespace, name string) LockView {
 	st := locktable.StateOf(t)
 	if l := findLock(st, namespace, name); l != nil {
 		return lockView(l)
@@ -162,7 +162,7 @@ type SessionView struct {
 }
 
 // Session describes a session. ok is false if it is unknown or has ended.
-func Session(t *locktable.Table, id lockcmd.SessionID) (v SessionView, ok bool) {
+func Session(t locktable.Table, id lockcmd.SessionID) (v SessionView, ok bool) {
 	s := locktable.StateOf(t).Sessions[id]
 	if s == nil || !s.Alive() {
 		return SessionView{}, false
@@ -172,7 +172,7 @@ func Session(t *locktable.Table, id lockcmd.SessionID) (v SessionView, ok bool) 
 
 // SessionEnd returns why a session ended, or lockcmd.NotEnded if it is alive. known is false if the session
 // never existed or is no longer retained.
-func SessionEnd(t *locktable.Table, id lockcmd.SessionID) (reason lockcmd.EndReason, detail string, known bool) {
+func SessionEnd(t locktable.Table, id lockcmd.SessionID) (reason lockcmd.EndReason, detail string, known bool) {
 	s := locktable.StateOf(t).Sessions[id]
 	if s == nil {
 		return lockcmd.NotEnded, "", false
@@ -182,7 +182,7 @@ func SessionEnd(t *locktable.Table, id lockcmd.SessionID) (reason lockcmd.EndRea
 
 // SessionOwner returns the principal and namespace of a live or ended session. known is as in
 // SessionEnd.
-func SessionOwner(t *locktable.Table, id lockcmd.SessionID) (principal, namespace string, known bool) {
+func SessionOwner(t locktable.Table, id lockcmd.SessionID) (principal, namespace string, known bool) {
 	s := locktable.StateOf(t).Sessions[id]
 	if s == nil {
 		return "", "", false
@@ -192,7 +192,7 @@ func SessionOwner(t *locktable.Table, id lockcmd.SessionID) (principal, namespac
 
 // WasCached reports whether a grant of a session is or was marked (HF-32.1). known is false if the answer could
 // differ in a later state, which it cannot for an implicit session.
-func WasCached(t *locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID) (cached, known bool) {
+func WasCached(t locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID) (cached, known bool) {
 	st := locktable.StateOf(t)
 	s := st.Sessions[session]
 	if s == nil {
@@ -207,7 +207,7 @@ func WasCached(t *locktable.Table, session lockcmd.SessionID, grant lockcmd.Gran
 // SessionsOf returns up to limit live sessions of a principal in a namespace with IDs greater than after,
 // in ID order. The empty principal matches all, as does the namespace policy.Wildcard. more reports
 // whether another page follows.
-func SessionsOf(t *locktable.Table, principal, namespace string, after lockcmd.SessionID, limit int) (sessions []SessionView, more bool) {
+func SessionsOf(t locktable.Table, principal, namespace string, after lockcmd.SessionID, limit int) (sessions []SessionView, more bool) {
 	var first []*state.Session
 	last := lockcmd.SessionID(math.MaxUint64) // exclusive upper bound on the IDs in this page
 	keepFirst := func() {
@@ -241,7 +241,7 @@ type DeadlockView struct {
 }
 
 // Deadlocks returns up to limit recent deadlocks of a namespace, newest first (HF-8.5).
-func Deadlocks(t *locktable.Table, namespace string, limit int) []DeadlockView {
+func Deadlocks(t locktable.Table, namespace string, limit int) []DeadlockView {
 	var views []DeadlockView
 	all := locktable.StateOf(t).Reports.All()
 	for i := len(all) - 1; i >= 0 && len(views) < limit; i-- {
@@ -261,7 +261,7 @@ func freezeOn(st *state.State, namespace, name string) *lockcmd.FreezeView {
 }
 
 // Freezes returns the freezes of a namespace, sorted by prefix.
-func Freezes(t *locktable.Table, namespace string) (views []lockcmd.FreezeView) {
+func Freezes(t locktable.Table, namespace string) (views []lockcmd.FreezeView) {
 	for _, f := range locktable.StateOf(t).Freezes[namespace] {
 		views = append(views, f.FreezeView)
 	}
@@ -336,7 +336,7 @@ func sessionView(s *state.Session) SessionView {
 
 // ReleaseRequests returns a page of a session's live grants that have a release request and an ID greater
 // than after, in ID order. The page is empty if there are no more.
-func ReleaseRequests(t *locktable.Table, id lockcmd.SessionID, after lockcmd.GrantID) (grants []lockcmd.GrantInfo) {
+func ReleaseRequests(t locktable.Table, id lockcmd.SessionID, after lockcmd.GrantID) (grants []lockcmd.GrantInfo) {
 	st := locktable.StateOf(t)
 	s := st.Sessions[id]
 	if s == nil {

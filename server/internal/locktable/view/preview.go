@@ -35,7 +35,7 @@ type PredictedOutcome struct {
 }
 
 // ClaimsOf returns the named claims of a session's grant, or nil if the grant is not held.
-func ClaimsOf(t *locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID) []lockcmd.Claim {
+func ClaimsOf(t locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID) []lockcmd.Claim {
 	st := locktable.StateOf(t)
 	if g := st.LiveGrant(st.Sessions[session], grant); g != nil {
 		return g.NamedClaims(nil)
@@ -45,7 +45,7 @@ func ClaimsOf(t *locktable.Table, session lockcmd.SessionID, grant lockcmd.Grant
 
 // PreviewRevoke prepares the preview for a grant, or for the whole session if grant is 0. It lists up to
 // limit lost grants. It returns nil if the target does not exist or has ended.
-func PreviewRevoke(t *locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID, limit int) *RevokePreview {
+func PreviewRevoke(t locktable.Table, session lockcmd.SessionID, grant lockcmd.GrantID, limit int) *RevokePreview {
 	st := locktable.StateOf(t)
 	s := st.Sessions[session]
 	x, p := newSubtable(st), &RevokePreview{}

@@ -60,7 +60,7 @@ func childToward(parent, name string) string {
 // ScanChildren is one step of listing the children of parent, or the top-level names if it is empty.
 // It considers only the disjoint subtrees in roots, which must be at or below parent. It returns up to
 // limit locks in name order, and the position of the next step, which is empty after the last.
-func ScanChildren(t *locktable.Table, namespace, parent string, roots []string, from string, limit int) (locks []LockSummary, next string) {
+func ScanChildren(t locktable.Table, namespace, parent string, roots []string, from string, limit int) (locks []LockSummary, next string) {
 	ns, limit := locktable.StateOf(t).Namespaces[namespace], min(limit, maxScanResults)
 	if ns == nil {
 		return nil, ""
@@ -102,7 +102,7 @@ func childrenToward(ns *state.Namespace, parent string, roots []string, from str
 }
 
 // ScanMatches is like ScanChildren for the names in roots that match.
-func ScanMatches(t *locktable.Table,
+func ScanMatches(t locktable.Table,
 	namespace string, match func(name string) bool, roots []string, from string, limit int,
 ) (locks []LockSummary, next string) {
 	ns := locktable.StateOf(t).Namespaces[namespace]

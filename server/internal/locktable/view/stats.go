@@ -25,7 +25,7 @@ const (
 )
 
 // Occupancy returns the number of grants and waiters at or below prefix.
-func Occupancy(t *locktable.Table, namespace, prefix string) (grants, waiters int) {
+func Occupancy(t locktable.Table, namespace, prefix string) (grants, waiters int) {
 	st := locktable.StateOf(t)
 	switch ns := st.Namespaces[namespace]; {
 	case namespace == policy.Wildcard:
@@ -42,7 +42,7 @@ func Occupancy(t *locktable.Table, namespace, prefix string) (grants, waiters in
 }
 
 // GrantAge returns for how long a grant has been held. held is false if it has ended.
-func GrantAge(t *locktable.Table, id lockcmd.GrantID) (age lockcmd.Millis, held bool) {
+func GrantAge(t locktable.Table, id lockcmd.GrantID) (age lockcmd.Millis, held bool) {
 	st := locktable.StateOf(t)
 	if g := st.Grant(id); g != nil {
 		return st.Globals.Time - g.GrantedAt, true
@@ -52,7 +52,7 @@ func GrantAge(t *locktable.Table, id lockcmd.GrantID) (age lockcmd.Millis, held 
 
 // OldestGrants visits the limit oldest grants at or below prefix. It returns false if there were too
 // many sessions with grants to examine all of them.
-func OldestGrants(t *locktable.Table, namespace, prefix string, limit int, visit func(namespace string, h lockcmd.GrantHolder)) (complete bool) {
+func OldestGrants(t locktable.Table, namespace, prefix string, limit int, visit func(namespace string, h lockcmd.GrantHolder)) (complete bool) {
 	st := locktable.StateOf(t)
 	if grants, _ := Occupancy(t, namespace, prefix); grants == 0 {
 		return true
@@ -119,7 +119,7 @@ type CurrentWait struct {
 
 // CurrentWaits returns the first waiters at or below prefix, and whether those are all. It stops once
 // it has examined about maxClaims claims. They are not all while a backlog may be ending some (HF-2.3a).
-func CurrentWaits(t *locktable.Table, namespace, prefix string, maxClaims int) (waits []CurrentWait, complete bool) {
+func CurrentWaits(t locktable.Table, namespace, prefix string, maxClaims int) (waits []CurrentWait, complete bool) {
 	st := locktable.StateOf(t)
 	_, total := Occupancy(t, namespace, prefix)
 	upgrades, complete := upgradesBelow(st, namespace, prefix)

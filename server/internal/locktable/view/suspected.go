@@ -50,7 +50,7 @@ type SuspectedSession struct {
 }
 
 // NamespacesWithWaiters returns the namespaces that can have a suspected deadlock, in no particular order.
-func NamespacesWithWaiters(t *locktable.Table) (names []string) {
+func NamespacesWithWaiters(t locktable.Table) (names []string) {
 	for name, ns := range locktable.StateOf(t).Namespaces {
 		if ns.Order.Len > 0 {
 			names = append(names, name)
@@ -61,7 +61,7 @@ func NamespacesWithWaiters(t *locktable.Table) (names []string) {
 
 // SuspectedDeadlocks returns cycles that have no session in common: those of several sessions first, then
 // the oldest first (HF-8.8). If complete is false, it reached maxSuspectSteps and there may be more.
-func SuspectedDeadlocks(t *locktable.Table, namespace string) (found []SuspectedDeadlock, complete bool) {
+func SuspectedDeadlocks(t locktable.Table, namespace string) (found []SuspectedDeadlock, complete bool) {
 	st := locktable.StateOf(t)
 	ns := st.Namespaces[namespace]
 	if ns == nil {

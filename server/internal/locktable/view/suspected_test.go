@@ -92,7 +92,7 @@ func TestSuspectedDeadlocks(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			f := tabletest.NewFixture(4)
 			run(f, t, test.script)
-			for _, table := range []*locktable.Table{f.Table, f.Restored(t)} {
+			for _, table := range []locktable.Table{f.Table, f.Restored(t)} {
 				found, complete := view.SuspectedDeadlocks(table, lockcmd.DefaultNamespace)
 				if got := formatSuspected(found); got != test.want || !complete {
 					t.Errorf("got %q (complete: %t), want %q", got, complete, test.want)

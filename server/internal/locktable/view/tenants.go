@@ -13,7 +13,7 @@ import (
 
 // Tenants returns, in order, the first limit namespaces or principals that have state, do not sort before
 // from, and match (HF-9.5).
-func Tenants(t *locktable.Table, scope lockcmd.QuotaScope, from string, limit int, match func(name string) bool) []string {
+func Tenants(t locktable.Table, scope lockcmd.QuotaScope, from string, limit int, match func(name string) bool) []string {
 	first := smallest[string]{limit: limit, less: cmp.Less[string]}
 	for name := range locktable.StateOf(t).Accounts[scope] {
 		if name >= from && first.wants(name) && match(name) {
@@ -33,7 +33,7 @@ type QuotaPeak struct {
 
 // QuotaPeaks returns one element for each limit on replicated state, in the order of the policy. It visits
 // every tenant once.
-func QuotaPeaks(t *locktable.Table) (peaks []QuotaPeak) {
+func QuotaPeaks(t locktable.Table) (peaks []QuotaPeak) {
 	st := locktable.StateOf(t)
 	first := map[[lockcmd.ScopeCount]string]int{} // index in peaks, by the quota's namespace and principal
 	for _, q := range st.Admission.Policy.Document().Quotas {
@@ -67,7 +67,7 @@ func QuotaPeaks(t *locktable.Table) (peaks []QuotaPeak) {
 
 // NamespacesWithRecords returns the namespaces that have a freeze or a deadlock report, in any order and
 // with repetitions. Tenants omits those that have nothing else.
-func NamespacesWithRecords(t *locktable.Table) (names []string) {
+func NamespacesWithRecords(t locktable.Table) (names []string) {
 	st := locktable.StateOf(t)
 	for name, freezes := range st.Freezes {
 		if len(freezes) > 0 {
@@ -81,7 +81,7 @@ func NamespacesWithRecords(t *locktable.Table) (names []string) {
 }
 
 // LockCount returns the number of names that are in use in a namespace, including ancestors.
-func LockCount(t *locktable.Table, namespace string) int {
+func LockCount(t locktable.Table, namespace string) int {
 	if ns := locktable.StateOf(t).Namespaces[namespace]; ns != nil {
 		return ns.Names.Len()
 	}
@@ -89,7 +89,7 @@ func LockCount(t *locktable.Table, namespace string) int {
 }
 
 // InUse reports whether a name has a holder, waiter or tombstone (HF-1.4).
-func InUse(t *locktable.Table, namespace, name string) bool {
+func InUse(t locktable.Table, namespace, name string) bool {
 	return findLock(locktable.StateOf(t), namespace, name) != nil
 }
 
@@ -119,7 +119,7 @@ func (s *smallest[V]) sorted() []V {
 }
 
 // LargestPrincipal returns the principal with the most counted bytes, and whether it has used 99% of its share.
-func LargestPrincipal(t *locktable.Table) (name string, atShare bool) {
+func LargestPrincipal(t locktable.Table) (name string, atShare bool) {
 	st := locktable.StateOf(t)
 	var largest *state.Account
 	for _, a := range st.Accounts[lockcmd.PrincipalScope] {

@@ -29,7 +29,7 @@ type WaitList struct {
 }
 
 // LongestWaits lists up to limit of the oldest matching requests that arrived after a position.
-func LongestWaits(t *locktable.Table, namespace string, match func(lockcmd.Claim) bool, after lockcmd.Index, limit int) WaitList {
+func LongestWaits(t locktable.Table, namespace string, match func(lockcmd.Claim) bool, after lockcmd.Index, limit int) WaitList {
 	st := locktable.StateOf(t)
 	oldest := smallest[*state.Request]{limit: limit, less: func(a, b *state.Request) bool { return a.Arrival.Before(b.Arrival) }}
 	remaining := 0
@@ -46,7 +46,7 @@ func LongestWaits(t *locktable.Table, namespace string, match func(lockcmd.Claim
 
 // SampleWaits groups the matching requests by where they wait, and takes the oldest from each group in turn.
 // The first of a group has its size.
-func SampleWaits(t *locktable.Table, namespace string, match func(lockcmd.Claim) bool, limit int) WaitList {
+func SampleWaits(t locktable.Table, namespace string, match func(lockcmd.Claim) bool, limit int) WaitList {
 	st := locktable.StateOf(t)
 	type member struct {
 		*state.Request
@@ -148,7 +148,7 @@ const maxSearchedRequests = 16
 
 // MatchSession reports whether a live session has a match in its description or, failing that, in the metadata
 // of a grant or wait, which it then returns (HF-9.1).
-func MatchSession(t *locktable.Table, id lockcmd.SessionID, match func(text string) bool) (metadata string, ok bool) {
+func MatchSession(t locktable.Table, id lockcmd.SessionID, match func(text string) bool) (metadata string, ok bool) {
 	s := locktable.StateOf(t).Sessions[id]
 	if v := sessionView(s); match(v.Metadata) || match(v.Principal) {
 		return "", true
@@ -167,7 +167,7 @@ func MatchSession(t *locktable.Table, id lockcmd.SessionID, match func(text stri
 }
 
 // SessionClient returns the principal and metadata of a session, which may have ended.
-func SessionClient(t *locktable.Table, id lockcmd.SessionID) (principal, metadata string, known bool) {
+func SessionClient(t locktable.Table, id lockcmd.SessionID) (principal, metadata string, known bool) {
 	s := locktable.StateOf(t).Sessions[id]
 	if s == nil {
 		return "", "", false
@@ -177,7 +177,7 @@ func SessionClient(t *locktable.Table, id lockcmd.SessionID) (principal, metadat
 }
 
 // DescribeSession lists up to limit grants and limit waits. It returns zero for an unknown session.
-func DescribeSession(t *locktable.Table, id lockcmd.SessionID, limit int) SessionDetails {
+func DescribeSession(t locktable.Table, id lockcmd.SessionID, limit int) SessionDetails {
 	st := locktable.StateOf(t)
 	s := st.Sessions[id]
 	if s == nil {

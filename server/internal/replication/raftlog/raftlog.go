@@ -20,7 +20,7 @@ func (l raftLog) Propose(e proposer.Entry) proposer.Future {
 }
 
 func (l raftLog) View(f func(proposer.Table)) {
-	l.node.View(func(t *locktable.Table) { f(t) })
+	l.node.View(func(t locktable.Table) { f(t) })
 }
 
 func (l raftLog) Leader() (id, addr string) { return l.node.Leader() }

@@ -56,7 +56,7 @@ func shellPath(path string) string {
 
 // ApplyEntry applies a log entry to a table. Running nodes, recoveries and restores all use it. After a
 // panic, it returns an *EntryError, and the table is inconsistent.
-func ApplyEntry(table *locktable.Table, index uint64, e logcodec.Entry, skipBlockers bool) (effects lockcmd.Effects, err error) {
+func ApplyEntry(table locktable.Table, index uint64, e logcodec.Entry, skipBlockers bool) (effects lockcmd.Effects, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = newEntryError(table, index, e.Commands, p)
@@ -81,7 +81,7 @@ func panicForOwner(owner string, commands []lockcmd.Command) {
 }
 
 // newEntryError must be called while the goroutine is panicking, to capture the stack.
-func newEntryError(table *locktable.Table, index uint64, commands []lockcmd.Command, p any) (e *EntryError) {
+func newEntryError(table locktable.Table, index uint64, commands []lockcmd.Command, p any) (e *EntryError) {
 	e = &EntryError{Index: index, Panic: p, Stack: debug.Stack(), Commands: "its commands are unknown"}
 	defer func() { _ = recover() }() // reading an inconsistent table can panic too
 	var all CommandSummary
@@ -113,7 +113,7 @@ type CommandSummary struct {
 }
 
 // Add counts a command. The table supplies the namespace of its session.
-func (s *CommandSummary) Add(table *locktable.Table, c lockcmd.Command) {
+func (s *CommandSummary) Add(table locktable.Table, c lockcmd.Command) {
 	group := describeCommand(table, c)
 	if s.counts[group] == 0 {
 		if len(s.groups) == maxSummaryGroups {
@@ -147,7 +147,7 @@ func (s *CommandSummary) String() string {
 	return strings.Join(s.Lines(), ", ")
 }
 
-func describeCommand(table *locktable.Table, c lockcmd.Command) string {
+func describeCommand(table locktable.Table, c lockcmd.Command) string {
 	text := c.Kind()
 	if principal, _ := c.Sender(); principal != "" {
 		text += fmt.Sprintf(" by %q", principal)
@@ -159,7 +159,7 @@ func describeCommand(table *locktable.Table, c lockcmd.Command) string {
 }
 
 // namespaceOf returns "" if the command has no namespace, or names only a session that the table lacks.
-func namespaceOf(table *locktable.Table, c lockcmd.Command) string {
+func namespaceOf(table locktable.Table, c lockcmd.Command) string {
 	subject := c.Subject()
 	if _, namespace, known := view.SessionOwner(table, subject.Session); known {
 		return namespace

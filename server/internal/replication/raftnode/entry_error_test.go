@@ -14,7 +14,7 @@ import (
 // panickingCommand panics when the lock table is about to execute it.
 type panickingCommand struct {
 	*lockcmd.Convert
-	table *locktable.Table
+	table locktable.Table
 }
 
 func (c panickingCommand) MinVersion() uint32 {

@@ -35,7 +35,7 @@ type fsm struct {
 	beforeInstall   func() error      // called before the leader's snapshot replaces the state
 
 	mu    sync.RWMutex // guards table and index
-	table *locktable.Table
+	table locktable.Table
 	index uint64 // last entry applied to table
 
 	// halted is set before Raft is shut down. From then on Raft may drop a batch of committed entries
@@ -194,7 +194,7 @@ func (f *fsm) Restore(src io.ReadCloser) error {
 	return nil
 }
 
-func (f *fsm) reportRestore(index uint64, table *locktable.Table) error {
+func (f *fsm) reportRestore(index uint64, table locktable.Table) error {
 	metas, err := f.listSnapshots() // Raft does not pass the snapshot's metadata to the FSM
 	if err != nil {
 		return err

@@ -41,7 +41,7 @@ func BenchmarkFollow(b *testing.B) {
 // replica does the work of fsm.Apply without Raft.
 type replica struct {
 	commands logcodec.Decoder
-	table    *locktable.Table
+	table    locktable.Table
 	index    uint64
 }
 

@@ -52,7 +52,7 @@ func (m *testNode) restartWithSessions(want int) {
 	m.kill()
 	m.mustStart(false)
 	m.waitLeading()
-	m.View(func(table *locktable.Table) {
+	m.View(func(table locktable.Table) {
 		if got := table.Status().Sessions; got != want {
 			m.t.Errorf("recovered %d sessions, want %d", got, want)
 		}

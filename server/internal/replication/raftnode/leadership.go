@@ -88,7 +88,7 @@ func (n *Node) barrier() error {
 // Bootstrap has no effect.
 func (n *Node) ensureBootstrapped() bool {
 	bootstrapped := false
-	n.View(func(t *locktable.Table) { bootstrapped = t.ClusterID() != "" })
+	n.View(func(t locktable.Table) { bootstrapped = t.ClusterID() != "" })
 	if bootstrapped {
 		return true
 	}

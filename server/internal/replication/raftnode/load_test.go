@@ -89,7 +89,7 @@ func writeAtFullLoad(t *testing.T, d time.Duration) bool {
 	t.Logf("%d entries of %d commands in %v", <-answered, pairsPerEntry*2, d)
 	stayed := leader.State() == Leader && leader.Term() == term
 	waitForConvergence(t, members)
-	leader.View(func(table *locktable.Table) {
+	leader.View(func(table locktable.Table) {
 		if n := table.Status().Grants; n != 0 {
 			t.Errorf("%d grants were not released", n)
 		}

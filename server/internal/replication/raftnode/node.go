@@ -216,7 +216,7 @@ func (n *Node) InitialMembers() []datadir.InitialMember { return n.dir.InitialMe
 
 // View calls f with the table read-locked, which blocks Apply. f must not retain or modify the
 // table. Note that Table.Hash and Table.Snapshot modify it.
-func (n *Node) View(f func(*locktable.Table)) {
+func (n *Node) View(f func(locktable.Table)) {
 	n.fsm.mu.RLock()
 	defer n.fsm.mu.RUnlock()
 	f(n.fsm.table)

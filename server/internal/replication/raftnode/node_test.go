@@ -29,7 +29,7 @@ func TestSingleNodeKeepsAcknowledgedEntriesAcrossRestart(t *testing.T) {
 		if after := m.StateHash(); after != before {
 			t.Fatalf("state %+v after the restart, %+v before", after, before)
 		}
-		m.View(func(table *locktable.Table) {
+		m.View(func(table locktable.Table) {
 			if table.ClusterID() != m.ClusterID() {
 				t.Errorf("table has cluster ID %q, want %q", table.ClusterID(), m.ClusterID())
 			}

@@ -191,7 +191,7 @@ func TestOnlyProposerComputesBlockers(t *testing.T) {
 			t.Fatal(err)
 		}
 		var session lockcmd.SessionID
-		members[0].View(func(table *locktable.Table) { session = table.NthSessionID(1) })
+		members[0].View(func(table locktable.Table) { session = table.NthSessionID(1) })
 		acquire := func(owner string) lockcmd.Command {
 			return &lockcmd.Acquire{Caller: lockcmd.Caller{Session: session}, Owner: owner,
 				Claims: []lockcmd.Claim{{Name: "a", Mode: lockcmd.X}}, WaitLimit: 10_000}

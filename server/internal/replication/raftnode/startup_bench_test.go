@@ -80,7 +80,7 @@ func (m *testNode) fill(from, to int) {
 	}
 	for i := from; i < to; i += each {
 		var session lockcmd.SessionID
-		m.View(func(t *locktable.Table) { session = t.NthSessionID(uint64(i/each + 1)) })
+		m.View(func(t locktable.Table) { session = t.NthSessionID(uint64(i/each + 1)) })
 		commands = append(commands, &lockcmd.OpenSession{
 			Namespace: "default", TTL: 3_600_000, Nonce: fmt.Sprint("nonce-", session)})
 		for k := range uint64(each) {
@@ -93,7 +93,7 @@ func (m *testNode) fill(from, to int) {
 			flush()
 		}
 	}
-	m.View(func(t *locktable.Table) {
+	m.View(func(t locktable.Table) {
 		if held := t.Status().Grants; held != to {
 			m.t.Fatalf("%d locks are held, not %d", held, to)
 		}

@@ -24,7 +24,7 @@ import (
 type StoredState struct {
 	NodeID      string
 	Incarnation datadir.Incarnation
-	Table       *locktable.Table
+	Table       locktable.Table
 	// Index and Term identify the last entry. Of two nodes, the one with the higher term, and then the
 	// higher index, is more advanced.
 	Index, Term uint64
@@ -141,7 +141,7 @@ const (
 
 // WriteState makes a new, empty directory the only voter of an incarnation. It gets a snapshot of table,
 // followed by a log entry with the command first.
-func WriteState(dir *datadir.Dir, in datadir.Incarnation, table *locktable.Table, first lockcmd.Command) error {
+func WriteState(dir *datadir.Dir, in datadir.Incarnation, table locktable.Table, first lockcmd.Command) error {
 	log := slog.New(slog.DiscardHandler)
 	failStop := datadir.NewFailStop(dir, log, nil) // never armed
 	snapshots, err := snapshot.OpenStore(dir.Path(), dir.Cipher(), failStop, newHCLog(log), log)

@@ -48,7 +48,7 @@ func firstLoggedCommands(logs raft.LogStore) ([]lockcmd.Command, error) {
 }
 
 // MigrationEntry returns the entry that ends semantics version 0. ok is false if the table has another version.
-func MigrationEntry(table *locktable.Table) (_ logcodec.Entry, ok bool) {
+func MigrationEntry(table locktable.Table) (_ logcodec.Entry, ok bool) {
 	migration := table.Migration()
 	if migration == nil {
 		return logcodec.Entry{}, false
@@ -60,7 +60,7 @@ func MigrationEntry(table *locktable.Table) (_ logcodec.Entry, ok bool) {
 func (n *Node) ensureMigrated() bool {
 	var entry logcodec.Entry
 	var due bool
-	n.View(func(t *locktable.Table) { entry, due = MigrationEntry(t) })
+	n.View(func(t locktable.Table) { entry, due = MigrationEntry(t) })
 	if !due {
 		return true
 	}

@@ -50,7 +50,7 @@ func checkBeforeIndex(state *raftnode.StoredState, before uint64) error {
 }
 
 // describeDiscarded returns nil if there are no records. table is the state before the first one.
-func describeDiscarded(table *locktable.Table, records []raftnode.LogRecord) *Discarded {
+func describeDiscarded(table locktable.Table, records []raftnode.LogRecord) *Discarded {
 	if len(records) == 0 {
 		return nil
 	}
@@ -96,7 +96,7 @@ func outlastsRecovery(command lockcmd.Command) bool {
 // trustBound computes how long a client can trust a grant that a sequence of commands may have made. It does
 // not apply them, so it assumes that every request succeeded.
 type trustBound struct {
-	table *locktable.Table
+	table locktable.Table
 	// opened stands for all sessions that the commands open, whose IDs are unknown. It has their longest TTL.
 	opened  view.SessionView
 	longest lockcmd.Millis

@@ -39,7 +39,7 @@ const (
 // Source is the state from which a cluster is recovered.
 type Source struct {
 	// Table is required. Run modifies it, so it must not belong to a running node.
-	Table *locktable.Table
+	Table locktable.Table
 	// Time is the wall-clock time at which the state was current, or zero if it is unknown.
 	Time time.Time
 	// Description says where the state came from, for the audit log.

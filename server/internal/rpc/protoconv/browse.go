@@ -134,7 +134,7 @@ func PredictedOutcome(p *view.PredictedOutcome, now lockcmd.Millis) *v1.Predicte
 }
 
 // QuotaUsage reads the usage and quota of a namespace or principal.
-func QuotaUsage(t *locktable.Table, scope lockcmd.QuotaScope, name string) *v1.QuotaUsage {
+func QuotaUsage(t locktable.Table, scope lockcmd.QuotaScope, name string) *v1.QuotaUsage {
 	u := t.Usage(scope, name)
 	out := &v1.QuotaUsage{Sessions: uint64(u.Sessions), Grants: uint64(u.Grants), Waiters: uint64(u.Waiters), Bytes: uint64(u.Bytes)}
 	var q policy.Quota

@@ -11,7 +11,7 @@ import (
 
 // SessionState returns the STATE message of a session's event stream, or nil if the session is not
 // open.
-func SessionState(t *locktable.Table, id lockcmd.SessionID) *v1.EventsResponse {
+func SessionState(t locktable.Table, id lockcmd.SessionID) *v1.EventsResponse {
 	session, found := view.Session(t, id)
 	if !found {
 		return nil

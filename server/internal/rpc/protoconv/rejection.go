@@ -207,7 +207,7 @@ func quotaError(a Applied) *v1.Error {
 
 // MissingSessionError returns the error for a session that is not open: SESSION_EXPIRED if the
 // table still records why it ended, and SESSION_NOT_FOUND otherwise.
-func MissingSessionError(t *locktable.Table, id lockcmd.SessionID) *v1.Error {
+func MissingSessionError(t locktable.Table, id lockcmd.SessionID) *v1.Error {
 	reason, detail, known := view.SessionEnd(t, id)
 	if !known || reason == lockcmd.NotEnded {
 		return apierror.New(apierror.SessionNotFound, id)

@@ -8,7 +8,7 @@ import (
 )
 
 // TableStamp returns the log position and cluster time of the table's current state.
-func TableStamp(t *locktable.Table) *v1.Stamp {
+func TableStamp(t locktable.Table) *v1.Stamp {
 	return &v1.Stamp{Index: t.Index(), TimeMs: t.Time()}
 }
 

@@ -56,7 +56,7 @@ func (l *Limiter) Admit(commands []lockcmd.Command, load *overload.Call) Ticket 
 		return Ticket{Admitted: commands}
 	}
 	call := &call{Limiter: l, load: load, quotas: p, principal: principal, Ticket: Ticket{Admitted: commands}}
-	l.view(func(t *locktable.Table) {
+	l.view(func(t locktable.Table) {
 		defer call.unlock()
 		access := t.AdmissionState().Policy.For(principal, groups)
 		for i, command := range commands {

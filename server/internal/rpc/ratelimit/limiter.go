@@ -32,7 +32,7 @@ const AuthenticationDelay = time.Second
 // Limiter holds the limits of one node. It is safe for concurrent use.
 type Limiter struct {
 	policy    func() *policy.Policy
-	view      func(func(*locktable.Table))
+	view      func(func(locktable.Table))
 	throttled *prometheus.CounterVec
 	rateless  atomic.Pointer[policy.Policy] // the last policy that was found to have no rates
 
@@ -48,7 +48,7 @@ type Limiter struct {
 }
 
 // New returns a Limiter that takes its quotas from currentPolicy and reads the lock table with view.
-func New(currentPolicy func() *policy.Policy, view func(func(*locktable.Table))) *Limiter {
+func New(currentPolicy func() *policy.Policy, view func(func(locktable.Table))) *Limiter {
 	return &Limiter{
 		policy: currentPolicy, view: view,
 		throttled: prometheus.NewCounterVec(prometheus.CounterOpts{

@@ -30,7 +30,7 @@ var namespaceRate = policy.Quota{Namespace: namespace, Rate: 10, Burst: burst}
 type fixture struct {
 	*Limiter
 	t       *testing.T
-	table   *locktable.Table
+	table   locktable.Table
 	load    *overload.Controller
 	session lockcmd.SessionID
 	request uint64
@@ -40,7 +40,7 @@ func run(t *testing.T, test func(f *fixture), quotas ...policy.Quota) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, table: locktable.New(), load: idle()}
-		f.Limiter = New(func() *policy.Policy { return f.table.AdmissionState().Policy }, func(read func(*locktable.Table)) { read(f.table) })
+		f.Limiter = New(func() *policy.Policy { return f.table.AdmissionState().Policy }, func(read func(locktable.Table)) { read(f.table) })
 		f.setQuotas(quotas...)
 		f.session = f.apply(open(worker))[0].Session
 		test(f)

@@ -67,7 +67,7 @@ func (l *Limiter) openStream(reason v1.ErrorReason, limits ...streamLimit) (rele
 
 // NamespaceOf returns the namespace of a session of the principal, or "" if this node knows none.
 func (l *Limiter) NamespaceOf(principal string, session lockcmd.SessionID) (namespace string) {
-	l.view(func(t *locktable.Table) {
+	l.view(func(t locktable.Table) {
 		if s, ok := view.Session(t, session); ok && s.Principal == principal {
 			namespace = s.Namespace
 		}
@@ -78,7 +78,7 @@ func (l *Limiter) NamespaceOf(principal string, session lockcmd.SessionID) (name
 // NamespaceOfCommand returns the namespace in which a command will run, or "" if it will be denied or
 // this node does not know its session.
 func (l *Limiter) NamespaceOfCommand(command lockcmd.Command) (namespace string) {
-	l.view(func(t *locktable.Table) {
+	l.view(func(t locktable.Table) {
 		namespace = view.Classify(t, command, t.AdmissionState().Policy.For(command.Sender())).Namespace
 	})
 	return namespace

@@ -38,7 +38,7 @@ type Config struct {
 	// Cluster returns the cluster ID and epoch of the local lock table.
 	Cluster func() (id string, epoch uint32)
 	// View calls a function with the local lock table.
-	View func(func(*locktable.Table))
+	View func(func(locktable.Table))
 	// RecordActions makes Router.Recorded commit audit records.
 	RecordActions bool
 }

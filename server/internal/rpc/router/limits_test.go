@@ -32,7 +32,7 @@ func TestThrottledRetryHasUnknownOutcome(t *testing.T) {
 		node.SetLeader("n1")
 		node.Leading.Store(true)
 		r := newTestRouter(node)
-		r.Limits = ratelimit.New(func() *policy.Policy { return table.AdmissionState().Policy }, func(read func(*locktable.Table)) { read(table) })
+		r.Limits = ratelimit.New(func() *policy.Policy { return table.AdmissionState().Policy }, func(read func(locktable.Table)) { read(table) })
 		reply, err := r.RouteToLeader(t.Context(), &peerv1.Call{Call: &peerv1.Call_Execute{Execute: &v1.ExecuteRequest{
 			SessionId:  uint64(session),
 			Operations: []*v1.Operation{{Operation: &v1.Operation_Acquire{Acquire: &v1.AcquireRequest{Name: "a", RequestId: 1}}}},

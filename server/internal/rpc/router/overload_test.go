@@ -38,7 +38,7 @@ type loadedLeader struct {
 	request uint64
 
 	mu    sync.Mutex
-	table *locktable.Table
+	table locktable.Table
 }
 
 func newLoadedLeader() *loadedLeader {
@@ -56,21 +56,21 @@ func newLoadedLeader() *loadedLeader {
 	return l
 }
 
-func (l *loadedLeader) view(read func(*locktable.Table)) {
+func (l *loadedLeader) view(read func(locktable.Table)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	read(l.table)
 }
 
 func (l *loadedLeader) apply(commands ...lockcmd.Command) (results []lockcmd.Result) {
-	l.view(func(t *locktable.Table) {
+	l.view(func(t locktable.Table) {
 		results = slices.Clone(t.Apply(lockcmd.Batch{Index: t.Index() + 1, Commands: commands}).Results)
 	})
 	return results
 }
 
 func (l *loadedLeader) grants() (n int) {
-	l.view(func(t *locktable.Table) { n = t.Status().Grants })
+	l.view(func(t locktable.Table) { n = t.Status().Grants })
 	return n
 }
 

@@ -20,7 +20,7 @@ import (
 // cachedLock is a table in which session 1 has a cached grant of the lock "a" in S. Session 2 holds nothing.
 type cachedLock struct {
 	t        *testing.T
-	table    *locktable.Table
+	table    locktable.Table
 	grant    lockcmd.GrantID
 	attempts int
 	// response is applied after the third attempt. It is nil if the holder is dead.

@@ -64,7 +64,7 @@ func (c *revertCheck) check(ctx context.Context, call *peerv1.Call, command lock
 // tableIsBehind reports whether the sender of a command has a live session whose deadline is before known.
 func (c *revertCheck) tableIsBehind(command lockcmd.Command, known lockcmd.Millis) (behind bool) {
 	principal, _ := command.Sender()
-	c.router.View(func(t *locktable.Table) {
+	c.router.View(func(t locktable.Table) {
 		s, alive := view.Session(t, command.Subject().Session)
 		behind = alive && s.Principal == principal && !s.Implicit && s.Deadline < known
 	})

@@ -25,7 +25,7 @@ func TestSessionWithAForgottenDeadlineIsRefused(t *testing.T) {
 		log.Lead()
 		router, views := newTestRouter(&rpctest.Node{}), 0
 		router.Proposer = p
-		router.View = func(f func(*locktable.Table)) {
+		router.View = func(f func(locktable.Table)) {
 			synctest.Wait()
 			views++
 			f(table)

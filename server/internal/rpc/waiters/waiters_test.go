@@ -43,7 +43,7 @@ type fixture struct {
 	p     *proposer.Proposer
 	hub   *watch.Hub
 	log   *logtest.Log
-	table *locktable.Table
+	table locktable.Table
 }
 
 func withFixture(t *testing.T, f func(*fixture)) {

@@ -103,7 +103,7 @@ func TestNamesWithNULBytesAreSorted(t *testing.T) {
 
 // mustList checks the invariants and that listings contain exactly the held names and their
 // parents.
-func mustList(t *locktable.Table, tb testing.TB, held map[string]lockcmd.GrantID) {
+func mustList(t locktable.Table, tb testing.TB, held map[string]lockcmd.GrantID) {
 	tb.Helper()
 	if err := invariant.Check(t); err != nil {
 		tb.Fatal(err)
@@ -116,7 +116,7 @@ func mustList(t *locktable.Table, tb testing.TB, held map[string]lockcmd.GrantID
 }
 
 // listNames returns the lock names from all pages.
-func listNames(t *locktable.Table, prefix string) (names []string) {
+func listNames(t locktable.Table, prefix string) (names []string) {
 	after := ""
 	for more := true; more; {
 		var page []view.LockView

@@ -70,7 +70,7 @@ func TestOwnersSurviveRestore(t *testing.T) {
 	}
 	first := acquire("1", lockcmd.S).Grant.ID
 	acquire("2", lockcmd.S)
-	for _, table := range []*locktable.Table{f.Table, f.Restored(t)} {
+	for _, table := range []locktable.Table{f.Table, f.Restored(t)} {
 		f.Table = table
 		if f.State().GrantCount != 2 || f.State().Owners.Len() != 2 {
 			t.Errorf("got %d grants and %d owners, want 2 of each", f.State().GrantCount, f.State().Owners.Len())

@@ -25,7 +25,7 @@ const (
 
 // Fixture wraps a table and assigns log indexes and request IDs. Cluster time equals the log index.
 type Fixture struct {
-	*locktable.Table
+	locktable.Table
 	LastIndex      uint64
 	Requests       []uint64 // last request ID of each session
 	ActiveSessions int      // benchmark workers use sessions 1 to ActiveSessions
@@ -90,7 +90,7 @@ func (f *Fixture) AcquireIn(mode lockcmd.Mode, s lockcmd.SessionID, owner, name 
 	return &lockcmd.Acquire{Caller: f.Caller(s, 1000), Owner: owner, Claims: []lockcmd.Claim{{Name: name, Mode: mode}}, WaitLimit: Day}
 }
 
-func MustHold(t *locktable.Table, tb testing.TB, grants int) {
+func MustHold(t locktable.Table, tb testing.TB, grants int) {
 	tb.Helper()
 	if locktable.StateOf(t).GrantCount != grants {
 		tb.Fatalf("got %d grants, want %d", locktable.StateOf(t).GrantCount, grants)
@@ -98,7 +98,7 @@ func MustHold(t *locktable.Table, tb testing.TB, grants int) {
 }
 
 // SnapshotBytes returns a complete snapshot of the table.
-func SnapshotBytes(t *locktable.Table) []byte {
+func SnapshotBytes(t locktable.Table) []byte {
 	data, err := t.Snapshot().ReadAll()
 	if err != nil {
 		panic(err)
@@ -106,7 +106,7 @@ func SnapshotBytes(t *locktable.Table) []byte {
 	return data
 }
 
-func (f *Fixture) Restored(t *testing.T) *locktable.Table {
+func (f *Fixture) Restored(t *testing.T) locktable.Table {
 	t.Helper()
 	restored, err := locktable.Restore(bytes.NewReader(SnapshotBytes(f.Table)))
 	if err == nil {

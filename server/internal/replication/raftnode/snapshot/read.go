@@ -18,7 +18,7 @@ import (
 
 // ReadTable restores a lock table from a state file, verifying all checksums and the state hash. It
 // returns a datadir.CorruptionError or a datadir.UnsupportedVersionError on failure.
-func ReadTable(src io.Reader) (header Header, table *locktable.Table, err error) {
+func ReadTable(src io.Reader) (header Header, table locktable.Table, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = datadir.Corruptionf("snapshot cannot be restored: %v", p)

@@ -22,7 +22,7 @@ const (
 // policy.AdminPrincipal as its Authorization header.
 type Auth struct {
 	Guard *guard.Guard
-	Table *locktable.Table
+	Table locktable.Table
 
 	mu      sync.Mutex
 	denials []guard.Denial

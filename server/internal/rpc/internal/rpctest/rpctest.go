@@ -75,7 +75,7 @@ func (n *Node) Leaderless() time.Duration {
 	return time.Since(known.since)
 }
 
-func (n *Node) View(func(*locktable.Table))                   {}
+func (n *Node) View(func(locktable.Table))                    {}
 func (n *Node) Term() uint64                                  { return 1 }
 func (n *Node) Announce()                                     { n.Announced.Add(1) }
 func (n *Node) WaitApplied(context.Context, uint64) error     { return nil }
