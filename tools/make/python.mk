@@ -3,6 +3,9 @@
 PYTHON ?= python3
 VENV   := sdk-python/.venv
 
+# Many container images set this. The tests start Python hundreds of times, and compiling the SDK doubles that time.
+unexport PYTHONDONTWRITEBYTECODE
+
 .PHONY: python-setup
 python-setup: $(VENV)/ready
 
